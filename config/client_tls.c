@@ -24,20 +24,20 @@ struct client_tls client_tls_read(const char *options) {
     struct client_tls tls = {.options = ""};
     char copy[CLIENT_TLS_MAX], *rest = copy;
     bool is_system = false;
-    snprintf(copy, sizeof copy, "%s", options);
+    STR_SET(copy, "%s", options);
     for (const char *key, *value; (key = client_option_next(&rest, &value)) != NULL;) {
         if (client_option_is_for_tls(key))
-            str_append(tls.options, sizeof tls.options, "%s%s=%s", tls.options[0] != '\0' ? " " : "", key, value);
+            STR_ADD(tls.options, "%s%s=%s", tls.options[0] != '\0' ? " " : "", key, value);
         if (strcmp(key, "sslmode") == 0)
-            snprintf(tls.mode, sizeof tls.mode, "%s", value);
+            STR_SET(tls.mode, "%s", value);
         if (strcmp(key, "sslrootcert") == 0) {
             is_system = strcmp(value, "system") == 0;
-            snprintf(tls.ca_file, sizeof tls.ca_file, "%s", is_system ? layout_find_ca_file() : value);
+            STR_SET(tls.ca_file, "%s", is_system ? layout_find_ca_file() : value);
         }
     }
     /* libpq verifies fully by default with the system's CAs, and checks the CA with "require" if it has one. */
     if (is_system && tls.mode[0] == '\0')
-        snprintf(tls.mode, sizeof tls.mode, "verify-full");
+        STR_SET(tls.mode, "verify-full");
     tls.checks_name = strcmp(tls.mode, "verify-full") == 0;
     tls.is_required = tls.checks_name || STR_IS_ONE_OF(tls.mode, "verify-ca", "require");
     tls.checks_ca = tls.is_required && (strcmp(tls.mode, "require") != 0 || tls.ca_file[0] != '\0');
@@ -49,8 +49,8 @@ bool client_options_put(char options[static CLIENT_TLS_MAX], const char *key, co
     char *rest = STR_FORMAT("%s", options), changed[STR_FORMAT_SIZE] = "";
     for (const char *other, *its_value; (other = client_option_next(&rest, &its_value)) != NULL;)
         if (strcmp(other, key) != 0)
-            str_append(changed, sizeof changed, "%s=%s ", other, its_value);
-    str_append(changed, sizeof changed, "%s=%s", key, value);
+            STR_ADD(changed, "%s=%s ", other, its_value);
+    STR_ADD(changed, "%s=%s", key, value);
     if (strlen(changed) >= CLIENT_TLS_MAX || value[strspn(value, plain)] != '\0')
         return false;
     strcpy(options, changed);
@@ -141,7 +141,7 @@ static status check_value(const char *name, const char *value, struct error *err
 
 status client_options_check(const char *options, struct error *error) {
     char copy[CLIENT_TLS_MAX], *rest = copy;
-    snprintf(copy, sizeof copy, "%s", options);
+    STR_SET(copy, "%s", options);
     for (const char *key, *value; (key = client_option_next(&rest, &value)) != NULL;) {
         if (check_name(key, error) == FAILED || check_value(key, value, error) == FAILED)
             return FAILED;

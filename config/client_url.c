@@ -7,7 +7,7 @@
 
 void url_print_pairs(FILE *out, const char *pairs, parameter_printer *print) {
     char options[CLIENT_TLS_MAX], *rest = options;
-    snprintf(options, sizeof options, "%s", pairs);
+    STR_SET(options, "%s", pairs);
     for (const char *key, *value; (key = client_option_next(&rest, &value)) != NULL;)
         print(out, key, value);
 }
@@ -74,12 +74,11 @@ void service_print_parameter(FILE *out, const char *key, const char *value) { fp
 const char *variable_numbered(const char *name, unsigned number, char *buffer, size_t size) {
     const char *sign = strchr(name, '#');
     int before = sign != NULL ? (int)(sign - name) : (int)strlen(name);
-    snprintf(buffer, size, "%.*s%u%s", before, name, number, sign != NULL ? sign + 1 : "");
-    return buffer;
+    return str_print(buffer, size, "%.*s%u%s", before, name, number, sign != NULL ? sign + 1 : "");
 }
 
 void pgbouncer_name(const char *database, char *ret_name, size_t size) {
-    snprintf(ret_name, size, "%s", database);
+    str_print(ret_name, size, "%s", database);
     for (char *c = ret_name; *c != '\0'; c++)
         if (!isalnum((unsigned char)*c) && strchr("_.-", *c) == NULL)
             *c = '_';

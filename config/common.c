@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/memory.h"
 #include "base/nearest.h"
@@ -22,8 +21,7 @@ enum config_place config_place_of(const char *name) {
     if (is_of_extension(name))
         return CONFIG_NO_SETTING;
     const struct setting *setting = setting_find(name);
-    char section[KEY_TEXT_MAX];
-    snprintf(section, sizeof section, "%.*s", (int)strcspn(name, "."), name);
+    const char *section = STR_FORMAT("%.*s", (int)strcspn(name, "."), name);
     if (setting == NULL)
         return strchr(name, '.') != NULL && (config_is_section(section) || strcmp(section, "members") == 0)
                    ? CONFIG_NOWHERE
@@ -50,10 +48,10 @@ static const char *find_remedy(const char *name) {
 static const char *find_misspelt(const char *name) {
     char word[KEY_TEXT_MAX], section[KEY_TEXT_MAX];
     size_t length = strcspn(name, ".");
-    snprintf(word, sizeof word, "%.*s", (int)length, name);
+    STR_SET(word, "%.*s", (int)length, name);
     for (unsigned i = 0; i < settings_count && length >= 4 && name[length] == '.'; i++) {
         const char *path = settings[i].path;
-        snprintf(section, sizeof section, "%.*s", (int)strcspn(path, "."), path);
+        STR_SET(section, "%.*s", (int)strcspn(path, "."), path);
         if (path[0] == name[0] && strcmp(path + strlen(section), name + length) == 0 &&
             nearest_name(word, (const char *const[]){section, NULL}) != NULL)
             return path;
@@ -64,9 +62,9 @@ static const char *find_misspelt(const char *name) {
 bool config_is_mistaken(const char *name, char *ret_fault, size_t size) {
     const char *remedy = find_remedy(name), *meant = find_misspelt(name);
     if (remedy != NULL)
-        snprintf(ret_fault, size, "%.60s would have no effect; %s", name, remedy);
+        str_print(ret_fault, size, "%.60s would have no effect; %s", name, remedy);
     else if (meant != NULL)
-        snprintf(ret_fault, size, "unknown setting %.60s; did you mean %s?", name, meant);
+        str_print(ret_fault, size, "unknown setting %.60s; did you mean %s?", name, meant);
     return remedy != NULL || meant != NULL;
 }
 
@@ -77,7 +75,7 @@ bool config_nearest(const char *name, char *ret_words, size_t size) {
         if (str_starts_with(setting->path, STR_FORMAT("%s.", name))) /* the name of a section */
             return snprintf(ret_words, size, "%s", setting->path) > 0;
     if (dot != NULL)
-        snprintf(prefix, sizeof prefix, "%.*s", (int)(dot - name + 1), name);
+        STR_SET(prefix, "%.*s", (int)(dot - name + 1), name);
     return setting_nearest(prefix, dot != NULL ? dot + 1 : name, ret_words, size);
 }
 
@@ -97,7 +95,7 @@ static const char *next_line(const char *at, struct common_line *ret_line) {
             config_place_of(ret_line->name) != CONFIG_OF_CLUSTER)
             continue;
         value += line[value] == ' ';
-        snprintf(ret_line->value, sizeof ret_line->value, "%.*s", length > value ? length - value : 0, line + value);
+        STR_SET(ret_line->value, "%.*s", length > value ? length - value : 0, line + value);
         return at;
     }
     return NULL;
@@ -133,7 +131,7 @@ char *common_replace(const char *text, const char **draft, char *ret_name, size_
     while ((*draft = next_line(*draft, &line)) != NULL) {
         char *result = line.scope[0] == '+' ? memory_copy_text(text) : NULL;
         if (result != NULL && put(&result, &line, NULL) == OK) {
-            snprintf(ret_name, size, "%s", line.name);
+            str_print(ret_name, size, "%s", line.name);
             return result;
         }
         free(result);

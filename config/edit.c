@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/memory.h"
 #include "base/str.h"
@@ -297,6 +296,6 @@ bool settings_look(const char *text, const char *path, char *ret_value, size_t s
         (void)!tree_write_line(out, &tree, node, false);
         fclose(out);
     } else if (node != 0)
-        snprintf(ret_value, size, "%s", tree.nodes[node].value);
+        str_print(ret_value, size, "%s", tree.nodes[node].value);
     return node != 0;
 }

@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/nearest.h"
 #include "base/str.h"
@@ -63,7 +62,7 @@ const char *hba_read_line(const char *at, char ret_line[static HBA_LINE_MAX]) {
 
 static void copy(char *ret_text, size_t size, const struct hba_field *field) {
     bool quoted = field->length >= 2 && field->begin[0] == '"' && field->begin[field->length - 1] == '"';
-    snprintf(ret_text, size, "%.*s", (int)(field->length - (quoted ? 2 : 0)), field->begin + quoted);
+    str_print(ret_text, size, "%.*s", (int)(field->length - (quoted ? 2 : 0)), field->begin + quoted);
 }
 
 static bool is_address(const char *text, unsigned *ret_width) {

@@ -1,7 +1,6 @@
 #include "config/hba_removed.h"
 
 #include <errno.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/str.h"

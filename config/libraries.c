@@ -1,6 +1,5 @@
 #include "config/libraries.h"
 
-#include <string.h>
 #include <sys/stat.h>
 
 #include "base/platform/layout.h"
@@ -50,7 +49,7 @@ const char *library_read_name(const char *parameter, const char *list, char ret_
         if (length == 0)
             continue;
         bool is_plugin = is_for_clients(parameter) && memchr(name, '/', length) == NULL;
-        snprintf(ret_name, LIBRARY_NAME_MAX, "%s%.*s", is_plugin ? PLUGINS : "", (int)length, name);
+        str_print(ret_name, LIBRARY_NAME_MAX, "%s%.*s", is_plugin ? PLUGINS : "", (int)length, name);
         return at;
     }
     return NULL;

@@ -1,8 +1,6 @@
 #include "config/marks.h"
 
 #include <errno.h>
-#include <limits.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"

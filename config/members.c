@@ -1,7 +1,5 @@
 #include "config/members.h"
 
-#include <string.h>
-
 #include "base/names.h"
 #include "base/str.h"
 #include "config/edit.h"
@@ -63,7 +61,7 @@ static status change_text(char **text, const struct config *config, const struct
 static status refuse_variable(const struct config *config, const struct members_change *change, struct error *error) {
     char names[256] = "";
     for (unsigned i = 0; i < change->count; i++)
-        str_append(names, sizeof names, "%s%s", i > 0 ? ", " : "", change->members[i].name);
+        STR_ADD(names, "%s%s", i > 0 ? ", " : "", change->members[i].name);
     return error_set(error,
                      "TTORCH_MEMBERS has that list; before %s starts again, make it name %s at their present addresses",
                      config->member, names);

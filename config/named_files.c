@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -25,7 +24,7 @@ bool named_file_path(const char *parameter, const char *value, const char *data_
     }
     if (*value == '\0' || (*value != '/' && data_directory == NULL))
         return false;
-    snprintf(ret_path, PATH_MAX, "%s%s%s", *value == '/' ? "" : data_directory, *value == '/' ? "" : "/", value);
+    str_print(ret_path, PATH_MAX, "%s%s%s", *value == '/' ? "" : data_directory, *value == '/' ? "" : "/", value);
     return true;
 }
 

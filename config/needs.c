@@ -2,7 +2,6 @@
 #include "config/needs.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <sys/utsname.h>
 
 #include "base/str.h"
@@ -32,9 +31,9 @@ const char *need_read(const char *list, struct need *ret_need) {
         *ret_need = (struct need){.kind = need_kind_of(fields[0]),
                                   .database = (uint32_t)strtoul(fields[2], NULL, 10),
                                   .object = (uint32_t)strtoul(fields[3], NULL, 10)};
-        snprintf(ret_need->name, sizeof ret_need->name, "%s", fields[1]);
-        snprintf(ret_need->state, sizeof ret_need->state, "%s", fields[4]);
-        snprintf(ret_need->user, sizeof ret_need->user, "%s", fields[5]);
+        STR_SET(ret_need->name, "%s", fields[1]);
+        STR_SET(ret_need->state, "%s", fields[4]);
+        STR_SET(ret_need->user, "%s", fields[5]);
         return str_next_line(at);
     }
     return NULL;

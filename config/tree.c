@@ -1,7 +1,6 @@
 #include "config/tree.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 #include <yaml.h>
 

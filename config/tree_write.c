@@ -1,5 +1,4 @@
 /* Nodes of a tree as text, in one line or in several. */
-#include <string.h>
 
 #include "base/memory.h"
 #include "base/str.h"

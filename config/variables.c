@@ -30,7 +30,7 @@ static struct {
 /* ---- names ---- */
 
 const char *variable_name(const char *path, char ret_name[static VARIABLE_NAME_MAX]) {
-    snprintf(ret_name, VARIABLE_NAME_MAX, VARIABLE_PREFIX "%.*s", KEY_TEXT_MAX, path);
+    str_print(ret_name, VARIABLE_NAME_MAX, VARIABLE_PREFIX "%.*s", KEY_TEXT_MAX, path);
     for (char *at = ret_name; *at != '\0'; at++)
         *at = *at == '.' || *at == '-' ? '_' : (char)toupper((unsigned char)*at);
     return ret_name;
@@ -39,8 +39,7 @@ const char *variable_name(const char *path, char ret_name[static VARIABLE_NAME_M
 const char *variable_path(const struct variable *variable, char *ret_path, size_t size) {
     if (variable->setting != NULL)
         return setting_key(variable->setting, variable->member, ret_path, size);
-    snprintf(ret_path, size, "members");
-    return ret_path;
+    return str_print(ret_path, size, "members");
 }
 
 /* Parameters and lines of pg_hba.conf can contain passwords. */
@@ -64,7 +63,7 @@ static void find_member(const char *name, char ret_member[static NAME_MAX_LENGTH
     ret_member[0] = '\0';
     if (!str_starts_with(name, MEMBERS "_") || end < name + sizeof MEMBERS)
         return;
-    snprintf(ret_member, NAME_MAX_LENGTH + 1, "%.*s", (int)(end - name - sizeof MEMBERS), name + sizeof MEMBERS);
+    str_print(ret_member, NAME_MAX_LENGTH + 1, "%.*s", (int)(end - name - sizeof MEMBERS), name + sizeof MEMBERS);
     for (char *at = ret_member; *at != '\0'; at++)
         *at = *at == '_' ? '-' : (char)tolower((unsigned char)*at);
 }
@@ -124,7 +123,7 @@ static const char *split_entry(const char *entry, struct variable *ret_variable)
     if (!str_starts_with(entry, VARIABLE_PREFIX) || value[strspn(value, ENVIRONMENT_BLANKS)] == '\0')
         return NULL;
     *ret_variable = (struct variable){.name = ""};
-    snprintf(ret_variable->name, sizeof ret_variable->name, "%.*s", (int)length, entry);
+    STR_SET(ret_variable->name, "%.*s", (int)length, entry);
     text_clean(ret_variable->name);
     return is_of_others(ret_variable->name, value) ? NULL : value;
 }
@@ -212,7 +211,7 @@ void variables_read(char *const *environment, const char *(*file)(void)) {
 void variables_add_default(const char *name, const char *path, const char *value) {
     struct variable variable = {.setting = setting_find(path), .is_default = true};
     require(variable.setting != NULL);
-    snprintf(variable.name, sizeof variable.name, "%s", name);
+    STR_SET(variable.name, "%s", name);
     (void)insert_variable(known.count, &variable, value);
     known.count++;
 }
@@ -233,7 +232,7 @@ void variables_drop(void) {
 status variable_store(char *ret_path, size_t size, const char *text, struct error *error) {
     int fd = memfd_create("secret", MFD_CLOEXEC);
     if (fd >= 0 && dprintf(fd, "%s\n", text) > 0 && fchmod(fd, 0444) == 0) {
-        snprintf(ret_path, size, "/proc/%d/fd/%d", (int)getpid(), fd);
+        str_print(ret_path, size, "/proc/%d/fd/%d", (int)getpid(), fd);
         return OK;
     }
     (void)error_set(error, "could not keep it in memory: %s", strerror(errno));

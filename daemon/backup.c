@@ -8,7 +8,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -70,8 +69,8 @@ static void add_parameter(struct config_parameters *list, const char *name, cons
         return;
     }
     struct config_parameter *parameter = &list->list[list->count++];
-    snprintf(parameter->name, sizeof parameter->name, "%s", name);
-    snprintf(parameter->value, sizeof parameter->value, "%s", value);
+    STR_SET(parameter->name, "%s", name);
+    STR_SET(parameter->value, "%s", value);
 }
 
 static void drop_users_archive(struct config_parameters *list) {
@@ -91,7 +90,7 @@ static void force_parameter(struct config *config, const char *name, const char 
     for (size_t list = 0; list < sizeof lists / sizeof(void *); list++)
         for (unsigned i = 0; i < lists[list]->count; i++)
             if (strcasecmp(lists[list]->list[i].name, name) == 0)
-                snprintf(lists[list]->list[i].value, sizeof lists[list]->list[i].value, "%s", value);
+                STR_SET(lists[list]->list[i].value, "%s", value);
     add_parameter(&config->postgresql.all, name, value);
 }
 
@@ -306,7 +305,7 @@ static void note_unreported(struct daemon *daemon, const struct error *error) {
                        .began_index = daemon->backup.began_index,
                        .began_ms = daemon->core.wall_ms,
                        .ended_ms = daemon->core.wall_ms};
-    str_shorten(run->failure, sizeof run->failure, STR_FORMAT("its process gave no result: %s", error->text));
+    STR_SET(run->failure, "%s", STR_FORMAT("its process gave no result: %s", error->text));
     text_clean(run->failure);
 }
 
@@ -403,7 +402,7 @@ static void check_archive(struct daemon *daemon, bool has_changed) {
         return;
     check->again_at = time_now() + msec(period_ms(PERIOD_ARCHIVE_CHECK));
     check->to = daemon->core.facts.archived.lsn;
-    snprintf(name, sizeof name, ARCHIVE_CHECK "%s %s", lsn_text(check->from, from), lsn_text(check->to, to));
+    STR_SET(name, ARCHIVE_CHECK "%s %s", lsn_text(check->from, from), lsn_text(check->to, to));
     (void)spawn(daemon, &check->child, name, on_checked);
 }
 

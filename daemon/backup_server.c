@@ -6,7 +6,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -108,8 +107,8 @@ static void tunnel_describe(const struct connection *connection, const char *nam
                             char ret_text[static TUNNEL_CALLER_MAX]) {
     char caller[NAME_MAX_LENGTH + 1] = "", target[NAME_MAX_LENGTH + 1] = "", claimed[PERSON_MAX_LENGTH + 1] = "";
     bool has_person = sscanf(names, "%31s %31s %*s %32s", caller, target, claimed) == 3;
-    snprintf(ret_text, TUNNEL_CALLER_MAX, "by member %s%s%s%s on %s from %s", caller, has_person ? " (sudo: " : "",
-             person_read(claimed).name, has_person ? ")" : "", target, connection->name);
+    str_print(ret_text, TUNNEL_CALLER_MAX, "by member %s%s%s%s on %s from %s", caller, has_person ? " (sudo: " : "",
+              person_read(claimed).name, has_person ? ")" : "", target, connection->name);
 }
 
 /* Logs a session when PostgreSQL has sent its first bytes. Returns the ID of its process, or 0.
@@ -415,6 +414,6 @@ status backup_server_take(void *user, struct connection *connection, const uint8
     if (length >= start && memcmp(text, KEY_ORDER_REQUEST, start) == 0)
         return key_change_serve(user, connection, text + start, length - start, error);
     char words[HELLO_BYTES_MAX + 1];
-    snprintf(words, sizeof words, "%.*s", (int)length, (const char *)text);
+    STR_SET(words, "%.*s", (int)length, (const char *)text);
     return begin(user, connection, words, error);
 }

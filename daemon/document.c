@@ -1,13 +1,12 @@
 #include "daemon/document.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/str.h"
 #include "config/common.h"
 #include "daemon/propose.h"
 #include "daemon/stored/saved_settings.h"
@@ -118,10 +117,10 @@ static void recorded(void *user, enum consensus_outcome outcome, uint64_t index,
     api_answer_callback *answer = daemon->document_asked.answer;
     struct api_answer said = {.http_status = outcome == CONSENSUS_COMMITTED ? 202 : 503, .number = index};
     if (outcome != CONSENSUS_COMMITTED)
-        snprintf(said.text, sizeof said.text, "the settings %s: %.200s",
-                 outcome == CONSENSUS_UNKNOWN ? "may not have been recorded, see \"ttorch config history\""
-                                              : "could not be recorded",
-                 why != NULL ? why : "check that a majority of the members is running");
+        STR_SET(said.text, "the settings %s: %.200s",
+                outcome == CONSENSUS_UNKNOWN ? "may not have been recorded, see \"ttorch config history\""
+                                             : "could not be recorded",
+                why != NULL ? why : "check that a majority of the members is running");
     daemon->document_asked.answer = NULL;
     answer(daemon->document_asked.context, &said);
 }

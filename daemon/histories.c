@@ -228,9 +228,9 @@ void left_behind_request(struct daemon *daemon, const struct api_request *reques
         refusal =
             (struct api_answer){.http_status = 429, .text = "this member is busy or still catching up; try again"};
     else if (self->observer)
-        snprintf(refusal.text, sizeof refusal.text, CORE_HAS_NO_VOTE, self->name);
+        STR_SET(refusal.text, CORE_HAS_NO_VOTE, self->name);
     else if (!topology_has_sites(topology))
-        snprintf(refusal.text, sizeof refusal.text, "the cluster has no sites; run \"ttorch rejoin\" on each member");
+        STR_SET(refusal.text, "the cluster has no sites; run \"ttorch rejoin\" on each member");
     if (refusal.text[0] != '\0') {
         answer(context, &refusal);
         return;

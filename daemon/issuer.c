@@ -1,8 +1,6 @@
 #include "daemon/issuer.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/checksum.h"
 #include "base/file.h"
@@ -53,7 +51,7 @@ static void key_ring_prune(struct key_ring *ring, const Authority *authority) {
 static void key_ring_add(struct key_ring *ring, const char *key) {
     for (unsigned i = 0; i < RING_KEYS; i++)
         if (ring->lines[i][0] == '\0') {
-            snprintf(ring->lines[i], sizeof ring->lines[i], "%s", key);
+            STR_SET(ring->lines[i], "%s", key);
             return;
         }
 }
@@ -108,7 +106,7 @@ static bool keep_secrets(const struct daemon *daemon) {
     char path[PATH_MAX], keys[sizeof issuer->ring + 1] = "";
     for (unsigned i = 0; i < RING_KEYS; i++)
         if (issuer->ring.lines[i][0] != '\0')
-            str_append(keys, sizeof keys, "%s\n", issuer->ring.lines[i]);
+            STR_ADD(keys, "%s\n", issuer->ring.lines[i]);
     config_authority_path(daemon->config, path, sizeof path);
     bool has_keys = keys[0] == '\0' || keep_file(&keys_file, path, keys);
     config_certificate_path(daemon->config, path, sizeof path);
@@ -125,7 +123,7 @@ void issuer_open(struct daemon *daemon) {
     free(text);
     config_certificate_path(daemon->config, path, sizeof path);
     text = file_read(path);
-    snprintf(issuer->own, sizeof issuer->own, "%s", text != NULL ? text : "");
+    STR_SET(issuer->own, "%s", text != NULL ? text : "");
     free(text);
 }
 
@@ -243,8 +241,8 @@ static void take_certificate(struct issuer *issuer, const char *line) {
     if (key_end == NULL || !pem_has_certificate(pem_of_lines(line, pem, sizeof pem)) ||
         pem_key_differs(pem, issuer->candidate))
         return;
-    snprintf(issuer->own, sizeof issuer->own, "%.*s", (int)(key_end - issuer->candidate), issuer->candidate);
-    str_append(issuer->own, sizeof issuer->own, "%s", pem);
+    STR_SET(issuer->own, "%.*s", (int)(key_end - issuer->candidate), issuer->candidate);
+    STR_ADD(issuer->own, "%s", pem);
     explicit_bzero(issuer->candidate, sizeof issuer->candidate);
     issuer->look_at = issuer->judge_at = 0;
 }

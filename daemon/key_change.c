@@ -6,8 +6,6 @@
 #include <pb_encode.h>
 #include <pwd.h>
 #include <stdatomic.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -104,7 +102,7 @@ static void write_files(not_used void *user, not_used void *content) {
     char text[KEYS_TEXT_MAX];
     files->result = files->keys.count > 0 && !files->keeps_key_file ? check_file_is_own(&files->error) : OK;
     if (files->result == OK && files->password[0] != '\0') {
-        snprintf(text, sizeof text, "%s\n", files->password);
+        STR_SET(text, "%s\n", files->password);
         files->result = write_secret("replication.password_file", job.password_path, text);
     }
     if (files->result == OK && files->keys.count > 0) {
@@ -329,7 +327,7 @@ static KeyReport answer_order(struct daemon *daemon, const KeyOrder *order, cons
     KeyReport report = {.serial = order->serial, .derives_password = derives_password(daemon)};
     struct error error;
     if (carry_out_order(daemon, order, origin, &error) != OK)
-        snprintf(report.refusal, sizeof report.refusal, "%.*s", (int)sizeof report.refusal - 1, error.text);
+        STR_SET(report.refusal, "%.*s", (int)sizeof report.refusal - 1, error.text);
     const struct keys *keys = peers_keys(daemon->peers);
     for (; report.marks_count < keys->count; report.marks_count++)
         report.marks[report.marks_count] = key_mark(&keys->list[report.marks_count]);
@@ -357,7 +355,7 @@ bool key_change_hear(struct daemon *daemon, const char *from, Message *message) 
 
 static KeyReport locate(const Peer *peer, const KeyOrder *order) {
     KeyReport report = {.serial = order->serial, .port = peer != NULL ? peer->peer_port : 0};
-    snprintf(report.host, sizeof report.host, "%s", peer != NULL ? peer->peer_host : "");
+    STR_SET(report.host, "%s", peer != NULL ? peer->peer_host : "");
     return report;
 }
 
@@ -368,11 +366,11 @@ static KeyReport serve_order(struct daemon *daemon, const struct connection *con
     if (daemon->ending || !(daemon->core.synced || daemon->core.removed))
         return (KeyReport){0};
     if (order->cluster_id != daemon->core.topology.cluster_id) { /* a copy has the same key and the same names */
-        snprintf(refused.refusal, sizeof refused.refusal, "another cluster answers at its address");
+        STR_SET(refused.refusal, "another cluster answers at its address");
         return refused;
     }
     if (target == NULL || target->id != order->member_id || daemon->core.removed) {
-        snprintf(refused.refusal, sizeof refused.refusal, "a host that was removed or replaced answers for it");
+        STR_SET(refused.refusal, "a host that was removed or replaced answers for it");
         return refused;
     }
     if (order->locates)
@@ -381,7 +379,7 @@ static KeyReport serve_order(struct daemon *daemon, const struct connection *con
         return answer_order(daemon, order,
                             STR_FORMAT("member %s on %s from %s", connection->caller, order->member, connection->name));
     if (!target->observer) {
-        snprintf(refused.refusal, sizeof refused.refusal, "%s answers at its address", daemon->config->member);
+        STR_SET(refused.refusal, "%s answers at its address", daemon->config->member);
         return refused;
     }
     send_message(daemon, target->name, &(Message){.which_body = Message_key_order_tag, .body.key_order = *order});

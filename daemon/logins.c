@@ -1,7 +1,6 @@
 #include "daemon/logins.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/memory.h"
 #include "base/str.h"
@@ -76,7 +75,7 @@ static LoginResult judge_failure(const struct session *session, const struct err
 static void keep_error(struct login_round *round, const char *text) {
     const char *message = strstr(text, ":  ");
     if (message != NULL)
-        snprintf(round->error, sizeof round->error, "%s", message + strlen(":  "));
+        STR_SET(round->error, "%s", message + strlen(":  "));
     text_clean(round->error);
 }
 

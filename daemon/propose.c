@@ -1,6 +1,6 @@
 #include "daemon/propose.h"
 
-#include <stdio.h>
+#include "base/str.h"
 
 void propose_command(struct daemon *daemon, const Command *command, unsigned deadline_ms, consensus_done *done) {
     uint8_t bytes[COMMAND_BYTES_MAX];
@@ -10,6 +10,6 @@ void propose_command(struct daemon *daemon, const Command *command, unsigned dea
 
 void answer_text(api_answer_callback *answer, void *context, int http_status, const char *text) {
     struct api_answer said = {.http_status = http_status};
-    snprintf(said.text, sizeof said.text, "%s", text);
+    STR_SET(said.text, "%s", text);
     answer(context, &said);
 }

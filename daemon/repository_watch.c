@@ -1,7 +1,6 @@
 #include "daemon/repository_watch.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/log.h"

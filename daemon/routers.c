@@ -1,7 +1,6 @@
 #include "daemon/routers.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/checksum.h"
 #include "base/log.h"
@@ -131,7 +130,7 @@ static void name_addresses(struct daemon *daemon) {
         const char *told = routers->census.list[i].report.url_address;
         const char *word = STR_FORMAT(" %s ", *told != '\0' ? told : "127.0.0.1");
         if (strstr(addresses, word) == NULL && strlen(addresses) + strlen(word) <= sizeof addresses)
-            str_append(addresses, sizeof addresses, "%s", word + 1);
+            STR_ADD(addresses, "%s", word + 1);
     }
     if (daemon->pgctl == NULL || daemon->ending || strcmp(addresses, routers->addresses) == 0)
         return;

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <jansson.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -46,7 +45,7 @@ static char *keep_address(const struct daemon *daemon) {
 static void on_ended(void *user, const struct child_result *result) {
     struct source_watch *watch = user;
     if (result->exit_status == 0)
-        snprintf(watch->host, sizeof watch->host, "%.*s", (int)strcspn(result->output, "\n"), result->output);
+        STR_SET(watch->host, "%.*s", (int)strcspn(result->output, "\n"), result->output);
 }
 
 /* A host of the source can have become a member since. The caller frees the text. */
@@ -114,7 +113,6 @@ void source_watch_problem(const struct daemon *daemon, struct problems *problems
 /* ---- the look ---- */
 
 #define OWN_FILE(config, name) STR_FORMAT("%s/" name, (config)->data_directory)
-#define COPY(field, text)      snprintf(field, sizeof(field), "%s", text)
 
 /* ---- files ---- */
 
@@ -130,10 +128,10 @@ status source_read_first(const struct config *config, Source *ret_source, struct
                     &hosts, "slot_prefix", &prefix, "server_version", &version, "system_identifier", &identifier) != 0)
         return error_set(error, "%s is damaged", path);
     *ret_source = (Source){.server_version = (uint32_t)version, .system_identifier = (uint64_t)identifier};
-    COPY(ret_source->conninfo, conninfo);
-    COPY(ret_source->password, password);
-    COPY(ret_source->hosts, hosts);
-    COPY(ret_source->slot_prefix, prefix);
+    STR_SET(ret_source->conninfo, "%s", conninfo);
+    STR_SET(ret_source->password, "%s", password);
+    STR_SET(ret_source->hosts, "%s", hosts);
+    STR_SET(ret_source->slot_prefix, "%s", prefix);
     return source_judge(ret_source, error);
 }
 
@@ -143,8 +141,8 @@ static status write_password(const struct daemon *daemon, struct error *error) {
     const struct file_options options = {.mode = 0600, .uid = (uid_t)-1, .gid = (gid_t)-1, .no_fsync = true};
     char line[2 * sizeof source->password + 16] = "*:*:*:*:";
     for (const char *at = source->password; *at != '\0'; at++)
-        str_append(line, sizeof line, "%s%c", *at == ':' || *at == '\\' ? "\\" : "", *at);
-    str_append(line, sizeof line, "\n");
+        STR_ADD(line, "%s%c", *at == ':' || *at == '\\' ? "\\" : "", *at);
+    STR_ADD(line, "\n");
     status result = file_replace(OWN_FILE(daemon->config, SOURCE_PASSWORD_FILE), &options, line, error);
     explicit_bzero(line, sizeof line);
     return result;
@@ -163,7 +161,7 @@ static void tell_core(struct daemon *daemon, SourceReport *report) {
 
 static void tell_failure(struct daemon *daemon, const struct error *error) {
     SourceReport report = {.state = SOURCE_UNREACHABLE, .has_slots = true};
-    snprintf(report.reason, sizeof report.reason, "it could not be checked: %.150s", error->text);
+    STR_SET(report.reason, "it could not be checked: %.150s", error->text);
     tell_core(daemon, &report);
 }
 
@@ -185,7 +183,7 @@ static void on_looked(void *user, const struct child_result *result) {
                            .ends_cleanly = ends_cleanly != 0,
                            .was_shut_out = is_shut_out != 0,
                            .has_slots = has_slots != 0};
-    COPY(report.reason, reason);
+    STR_SET(report.reason, "%s", reason);
     tell_core(user, &report);
 }
 

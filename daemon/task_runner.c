@@ -29,7 +29,7 @@ static void end_process(struct daemon *daemon) {
 static void report_failure(struct daemon *daemon, UpgradeTask task, uint64_t turn, const struct error *error) {
     TaskReport *report = &inbox_add(&daemon->inbox, EVENT_TASK)->event.task;
     *report = (TaskReport){.task = task, .turn = turn, .state = TASK_FAILED, .findings_count = 1};
-    snprintf(report->findings[0].text, sizeof report->findings[0].text, "its process has ended: %.160s", error->text);
+    STR_SET(report->findings[0].text, "its process has ended: %.160s", error->text);
     text_clean(report->findings[0].text);
 }
 

@@ -1,7 +1,6 @@
 #include "model/applying.h"
 
-#include <stdio.h>
-#include <string.h>
+#include "base/str.h"
 
 enum applied void_because(struct error *why, const char *fact) {
     (void)error_set(why, "%s", fact);
@@ -42,6 +41,6 @@ HistoryEntry *remember(const struct applying *applying, HistoryKind kind, uint32
     entry->kind = kind;
     entry->epoch = epoch;
     entry->member = member;
-    snprintf(entry->reason, sizeof entry->reason, "%s", command->reason);
+    STR_SET(entry->reason, "%s", command->reason);
     return entry;
 }

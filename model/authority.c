@@ -1,13 +1,11 @@
 #include "model/authority.h"
 
-#include <stdio.h>
-
+#include "base/str.h"
 #include "model/applying.h"
 
 const char *authority_list_roots(const Authority *authority, char ret_roots[static AUTHORITY_ROOTS_MAX]) {
     const char *other = authority->next[0] != '\0' ? authority->next : authority->former;
-    snprintf(ret_roots, AUTHORITY_ROOTS_MAX, "%s%s%s", authority->root, other[0] != '\0' ? " " : "", other);
-    return ret_roots;
+    return str_print(ret_roots, AUTHORITY_ROOTS_MAX, "%s%s%s", authority->root, other[0] != '\0' ? " " : "", other);
 }
 
 bool authority_is_kept_by(const Member *member) { return member != NULL && member_is_full(member) && !member->witness; }

@@ -1,9 +1,7 @@
 /* Reads the retention and the cipher from pgBackRest's settings: see model/backup_options.h. */
 #include "model/backup_options.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/str.h"
 
@@ -27,10 +25,10 @@ void backup_make_sections(const char *settings, struct backup_sections *ret_sect
     for (const char *at = settings; *at != '\0'; at = str_next_line(at)) {
         int command = (int)strcspn(at, ":=\n"), length = (int)strcspn(at, "\n");
         if (at[command] == ':')
-            str_append(ret_sections->commands, sizeof ret_sections->commands, "[global:%.*s]\n%.*s\n", command, at,
-                       length - command - 1, at + command + 1);
+            STR_ADD(ret_sections->commands, "[global:%.*s]\n%.*s\n", command, at, length - command - 1,
+                    at + command + 1);
         else
-            str_append(ret_sections->global, sizeof ret_sections->global, "%.*s\n", length, at);
+            STR_ADD(ret_sections->global, "%.*s\n", length, at);
     }
 }
 
@@ -86,11 +84,11 @@ const char *retention_kind_name(enum retention_kind kind) {
 
 const char *retention_text(struct retention retention, char ret_text[static RETENTION_TEXT_MAX]) {
     if (retention.kind == RETENTION_DAYS)
-        snprintf(ret_text, RETENTION_TEXT_MAX, "for %u day%s", retention.number, plural(retention.number));
+        str_print(ret_text, RETENTION_TEXT_MAX, "for %u day%s", retention.number, plural(retention.number));
     else if (retention.kind == RETENTION_FULLS)
-        snprintf(ret_text, RETENTION_TEXT_MAX, "for %u full backup%s", retention.number, plural(retention.number));
+        str_print(ret_text, RETENTION_TEXT_MAX, "for %u full backup%s", retention.number, plural(retention.number));
     else
-        snprintf(ret_text, RETENTION_TEXT_MAX, "forever");
+        str_print(ret_text, RETENTION_TEXT_MAX, "forever");
     return ret_text;
 }
 
@@ -107,7 +105,7 @@ bool backup_misses_encryption(const char *settings) {
     if (backup_option_is(settings, "repo1-cipher-type", "none"))
         return backup_option(settings, "repo1-cipher-pass") != NULL;
     for (const char *at = settings; *at != '\0'; at = str_next_line(at)) {
-        snprintf(name, sizeof name, "%.*s", (int)strcspn(at, "=\n"), at);
+        STR_SET(name, "%.*s", (int)strcspn(at, "=\n"), at);
         if (strstr(name, "iph") != NULL || strstr(name, "yph") != NULL || strstr(name, "crypt") != NULL)
             return true;
     }

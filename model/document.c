@@ -3,7 +3,6 @@
 #include <pb_decode.h>
 #include <pb_encode.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/names.h"
 #include "base/redact.h"
@@ -20,8 +19,8 @@ const char *document_next(const char *at, struct document_line *ret_line) {
         return NULL;
     const char *name = at + scope + 1;
     size_t name_length = word(name), line = strcspn(at, "\n");
-    snprintf(ret_line->scope, sizeof ret_line->scope, "%.*s", (int)scope, at);
-    snprintf(ret_line->name, sizeof ret_line->name, "%.*s", (int)name_length, name);
+    STR_SET(ret_line->scope, "%.*s", (int)scope, at);
+    STR_SET(ret_line->name, "%.*s", (int)name_length, name);
     ret_line->value = name + name_length + (name[name_length] == ' ');
     ret_line->length = (size_t)(at + line - ret_line->value);
     return at + line + (at[line] == '\n');
@@ -249,7 +248,7 @@ static bool is_only_of_topology(const char *at) {
 void document_public_reason(const struct document *document, uint64_t index, const char *reason,
                             char ret_text[static REASON_MAX_LENGTH + 1]) {
     struct document_line line, last = {.name = ""};
-    snprintf(ret_text, REASON_MAX_LENGTH + 1, "%s", reason);
+    str_print(ret_text, REASON_MAX_LENGTH + 1, "%s", reason);
     size_t head_length = change_record_decode(ret_text).head_length;
     const char *at = head_length != 0 ? find_change(document, index) : "";
     if (head_length == 0 || is_only_of_topology(at)) {

@@ -343,19 +343,19 @@ void forecast_why_not(const struct view *view, const struct forecast *forecast, 
     if (why == NULL)
         why = seen == NULL ? "it does not answer" : successor_obstacle(seen);
     if (why != NULL)
-        snprintf(ret_text, REASON_MAX_LENGTH + 1, "%s", why);
+        str_print(ret_text, REASON_MAX_LENGTH + 1, "%s", why);
     else if (!view_is_streaming(view, member))
-        snprintf(ret_text, REASON_MAX_LENGTH + 1, "its state is \"%s\"%s%.130s", view_state(view, member),
-                 seen->trouble[0] != '\0' ? ": " : "", seen->trouble);
+        str_print(ret_text, REASON_MAX_LENGTH + 1, "its state is \"%s\"%s%.130s", view_state(view, member),
+                  seen->trouble[0] != '\0' ? ": " : "", seen->trouble);
     else if (by == NULL)
-        snprintf(ret_text, REASON_MAX_LENGTH + 1, "%s",
-                 forecast->why[0] != '\0' ? forecast->why : "there is no primary");
+        str_print(ret_text, REASON_MAX_LENGTH + 1, "%s",
+                  forecast->why[0] != '\0' ? forecast->why : "there is no primary");
     else {
         bool is_alone;
         struct successor better = successor_of(by, view_observation(view, by->id)), own = successor_of(member, seen);
         better.cut_off_from = cut_off_from(view, by, primary, &is_alone);
         own.cut_off_from = cut_off_from(view, member, primary, &is_alone);
-        snprintf(ret_text, REASON_MAX_LENGTH + 1, "%s %s", by->name, successor_advantage(&better, &own));
+        str_print(ret_text, REASON_MAX_LENGTH + 1, "%s %s", by->name, successor_advantage(&better, &own));
     }
 }
 

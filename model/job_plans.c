@@ -1,7 +1,6 @@
 #include "model/job_plans.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "model/clone_fit.h"
@@ -86,7 +85,7 @@ static void say_left_behind(const struct planning *planning, const Member *next,
         say(planning, "%sWarning: after a change of primary, the upgrade's copy for PostgreSQL %u begins again%s.\n",
             indent, upgrade_side_major(upgrade),
             upgrade->is_switched ? ", and \"ttorch upgrade back\" waits until it has all rows" : "");
-    snprintf(planning->plan->warnings, PLAN_TEXT_MAX, "%s", planning->plan->text + first);
+    str_print(planning->plan->warnings, PLAN_TEXT_MAX, "%s", planning->plan->text + first);
     if (slot != NULL)
         say(planning, "%sThe slot %s is not ready on %s: %s.\n", indent, slot, next->name,
             waits ? "the switchover waits for it" : "its subscriber can miss rows");
@@ -108,9 +107,9 @@ static void describe_absence(const struct view *view, const Member *member, cons
             is_last = false;
     *ret_text = '\0';
     if (is_last)
-        snprintf(ret_text, LAST_STANDBY_TEXT_MAX, "Without %s no standby confirms commits: %s.", member->name,
-                 durability == DURABILITY_STRICT ? "they wait, as durability is strict"
-                                                 : "no member can take over from the primary");
+        str_print(ret_text, LAST_STANDBY_TEXT_MAX, "Without %s no standby confirms commits: %s.", member->name,
+                  durability == DURABILITY_STRICT ? "they wait, as durability is strict"
+                                                  : "no member can take over from the primary");
 }
 
 void plan_last_standby(const struct view *view, const Member *member, char ret_text[static LAST_STANDBY_TEXT_MAX]) {
@@ -263,7 +262,7 @@ static bool is_better_target(const struct view *view, const Member *a, const Mem
 }
 
 static void add_reason(struct error *reasons, const struct error *reason) {
-    str_append(reasons->text, sizeof reasons->text, "; %.120s", reason->text);
+    STR_ADD(reasons->text, "; %.120s", reason->text);
     if (reason->hint[0] != '\0')
         memcpy(reasons->hint, reason->hint, sizeof reasons->hint);
 }

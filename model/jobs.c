@@ -1,8 +1,5 @@
 #include "model/jobs.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "base/str.h"
 #include "model/applying.h"
 #include "model/operations/conflicts.h"
@@ -73,7 +70,7 @@ status job_refuse_kind(const char *field, struct error *error) {
     char names[ERROR_TEXT_MAX] = "";
     for (JobKind kind = JOB_NONE + 1; kind <= _JobKind_MAX; kind++) {
         const char *separator = kind == _JobKind_MAX ? " or " : ", ";
-        str_append(names, sizeof names, "%s%s", *names == '\0' ? "" : separator, job_types[kind].name);
+        STR_ADD(names, "%s%s", *names == '\0' ? "" : separator, job_types[kind].name);
     }
     return error_set(error, "%s: %s", field, names);
 }
@@ -82,17 +79,17 @@ const char *job_text(const Topology *topology, const Job *job, char *buffer) {
     const struct job_type *type = job_type(job->kind);
     const Member *member = topology_member(topology, job->member);
     if (job->window_ms != 0)
-        snprintf(buffer, JOB_TEXT_MAX, "maintenance window");
+        str_print(buffer, JOB_TEXT_MAX, "maintenance window");
     else if (job->site[0] != '\0' && member == NULL)
-        snprintf(buffer, JOB_TEXT_MAX, "%s to the site %s", job_kind_name(job->kind), job->site);
+        str_print(buffer, JOB_TEXT_MAX, "%s to the site %s", job_kind_name(job->kind), job->site);
     else if (type == NULL || type->before_member == NULL)
-        snprintf(buffer, JOB_TEXT_MAX, "%s", job_kind_name(job->kind));
+        str_print(buffer, JOB_TEXT_MAX, "%s", job_kind_name(job->kind));
     else
-        snprintf(buffer, JOB_TEXT_MAX, "%s %s %s", type->name, type->before_member,
-                 member != NULL                             ? member->name
-                 : job->kind == JOB_RESTART && job->pending ? "the members with pending settings"
-                 : type->no_member != NULL                  ? type->no_member
-                                                            : "?");
+        str_print(buffer, JOB_TEXT_MAX, "%s %s %s", type->name, type->before_member,
+                  member != NULL                             ? member->name
+                  : job->kind == JOB_RESTART && job->pending ? "the members with pending settings"
+                  : type->no_member != NULL                  ? type->no_member
+                                                             : "?");
     return buffer;
 }
 

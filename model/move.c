@@ -1,8 +1,6 @@
 #include "model/move.h"
 
-#include <stdio.h>
-#include <string.h>
-
+#include "base/str.h"
 #include "model/successor.h"
 
 #define SITES_TEXT_MAX 100
@@ -59,8 +57,8 @@ status move_check(const Topology *topology, const char *site, const Member *to, 
 }
 
 void move_name_site(const Topology *topology, const Member *to, char ret_site[static SITE_MAX_LENGTH + 1]) {
-    snprintf(ret_site, SITE_MAX_LENGTH + 1, "%s",
-             to != NULL && member_is_remote(topology, to) ? site_name(to->site) : "");
+    str_print(ret_site, SITE_MAX_LENGTH + 1, "%s",
+              to != NULL && member_is_remote(topology, to) ? site_name(to->site) : "");
 }
 
 bool rules_name_site_of(const Topology *topology, const Member *member) {

@@ -36,18 +36,18 @@ status move_plan(const struct view *view, const Member *next, struct move_plan *
         return error_set_hint(error, "Start its members; \"ttorch status\" shows their state.",
                               "durability is strict, and no other standby at the site %s streams", site);
     rule_text(topology, &census.rule, rule, sizeof rule);
-    snprintf(ret_plan->text, sizeof ret_plan->text,
-             "Commits will wait for %.600s, and the votes move to %s. The site %s then follows asynchronously.\n",
-             census.rule.needed > 0 ? rule : "no standby", site, site_name(topology->site));
+    STR_SET(ret_plan->text,
+            "Commits will wait for %.600s, and the votes move to %s. The site %s then follows asynchronously.\n",
+            census.rule.needed > 0 ? rule : "no standby", site, site_name(topology->site));
     ret_plan->warnings[0] = '\0';
     if (census.answering < VOTERS_FOR_FAILOVER)
-        str_append(ret_plan->warnings, sizeof ret_plan->warnings,
-                   "Warning: the site %s has %u running member%s, and an automatic failover needs %d. To add one: "
-                   "ttorch member add NAME --site %s\n",
-                   site, census.answering, plural(census.answering), VOTERS_FOR_FAILOVER, site);
+        STR_ADD(ret_plan->warnings,
+                "Warning: the site %s has %u running member%s, and an automatic failover needs %d. To add one: "
+                "ttorch member add NAME --site %s\n",
+                site, census.answering, plural(census.answering), VOTERS_FOR_FAILOVER, site);
     if (durability == DURABILITY_QUORUM && census.rule.needed == 0)
-        str_append(ret_plan->warnings, sizeof ret_plan->warnings,
-                   "Warning: no other standby at %s streams, so the latest commits will be only on %s.\n", site,
-                   next->name);
+        STR_ADD(ret_plan->warnings,
+                "Warning: no other standby at %s streams, so the latest commits will be only on %s.\n", site,
+                next->name);
     return OK;
 }

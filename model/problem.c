@@ -1,8 +1,5 @@
 #include "model/problem.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "base/redact.h"
 #include "base/str.h"
 
@@ -34,8 +31,8 @@ void problem_add_at(struct problems *problems, const char *kind, enum problem_we
         return;
     STR_FORMAT_ARGUMENTS(problem.text, sizeof problem.text, format);
     redact_text(problem.text);
-    snprintf(problem.kind, sizeof problem.kind, "%s", kind);
-    snprintf(problem.remedy, sizeof problem.remedy, "%s", remedy);
+    STR_SET(problem.kind, "%s", kind);
+    STR_SET(problem.remedy, "%s", remedy);
     *place = problem;
 }
 

@@ -1,7 +1,6 @@
 #include "model/quick.h"
 
-#include <stdio.h>
-
+#include "base/str.h"
 #include "model/jobs.h"
 #include "model/planted.h"
 
@@ -55,10 +54,10 @@ bool quick_name_unanswered(const Topology *topology, const Observation *seen,
         const Peer *peer = topology_peer(topology, seen->knocks_unanswered[i]);
         if (to == NULL || peer == NULL)
             continue;
-        snprintf(ret_text, REASON_MAX_LENGTH + 1,
-                 "the host of %s does not answer %s within %d ms: it is too far away, or a firewall drops new "
-                 "connections to port %u",
-                 to->name, from->name, KNOCK_ROUND_MS, (uint16_t)peer->peer_port);
+        str_print(ret_text, REASON_MAX_LENGTH + 1,
+                  "the host of %s does not answer %s within %d ms: it is too far away, or a firewall drops new "
+                  "connections to port %u",
+                  to->name, from->name, KNOCK_ROUND_MS, (uint16_t)peer->peer_port);
         return true;
     }
     return false;

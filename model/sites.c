@@ -1,7 +1,5 @@
 #include "model/sites.h"
 
-#include <string.h>
-
 #include "base/names.h"
 #include "base/str.h"
 #include "model/upgrade/upgrade.h"
@@ -80,9 +78,9 @@ status topology_check_upgraded(const Topology *topology, const char *feature, st
         return OK;
     for (const Member *member = topology->members; member < topology->members + topology->members_count; member++)
         if (member->raft_id != 0 && member->protocol < PROTOCOL_OF_GRANTS && ++count <= OUTDATED_NAMED_MAX)
-            str_append(names, sizeof names, "%s%s", count > 1 ? ", " : "", member->name);
+            STR_ADD(names, "%s%s", count > 1 ? ", " : "", member->name);
     if (count > OUTDATED_NAMED_MAX)
-        str_append(names, sizeof names, " and %u more", count - OUTDATED_NAMED_MAX);
+        STR_ADD(names, " and %u more", count - OUTDATED_NAMED_MAX);
     if (count == 0)
         return error_set(error, "%s need protocol %d, which begins when the cluster has a primary and is not paused",
                          feature, PROTOCOL_OF_GRANTS);

@@ -19,21 +19,21 @@ struct remedy_text sql_remedy(const char *words, const char *database, const cha
     struct remedy_text remedy = {"ttorch psql"};
     char options[LINE_SIZE] = "";
     if (words != NULL)
-        str_append(remedy.text, sizeof remedy.text, " %s", words);
+        STR_ADD(remedy.text, " %s", words);
     if (database != NULL)
         append_option(options, "-d", DATABASE_WORD(database));
     append_option(options, "-c", sql);
     bool fits = strlen(remedy.text) + strlen(options) < sizeof remedy.text && !controls_occur(sql) &&
                 (database == NULL || !controls_occur(database));
-    str_append(remedy.text, sizeof remedy.text, "%s", fits ? options : " # the statement does not fit on this line");
+    STR_ADD(remedy.text, "%s", fits ? options : " # the statement does not fit on this line");
     return remedy;
 }
 
 struct remedy_text sql_remedy_name(const char *name) {
     struct remedy_text quoted = {"\""};
     for (; *name != '\0'; name++)
-        str_append(quoted.text, sizeof quoted.text, "%c%s", *name, *name == '"' ? "\"" : "");
-    str_append(quoted.text, sizeof quoted.text, "\"");
+        STR_ADD(quoted.text, "%c%s", *name, *name == '"' ? "\"" : "");
+    STR_ADD(quoted.text, "\"");
     return quoted;
 }
 

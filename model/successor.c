@@ -1,8 +1,7 @@
 #include "model/successor.h"
 
-#include <stdio.h>
-
 #include "base/panic.h"
+#include "base/str.h"
 #include "model/facts.h"
 #include "model/problem.h"
 #include "model/sites.h"
@@ -56,9 +55,9 @@ bool another_may_succeed(const Topology *topology, uint32_t except) {
 bool member_inclusion(const Topology *topology, const Member *member, char ret_command[static INCLUSION_TEXT_MAX]) {
     *ret_command = '\0';
     if (topology_maintained(topology, member->id) != NULL)
-        snprintf(ret_command, INCLUSION_TEXT_MAX, "ttorch maintenance %s --end", member->name);
+        str_print(ret_command, INCLUSION_TEXT_MAX, "ttorch maintenance %s --end", member->name);
     else if (member->priority == 0 && member_is_full(member) && !member->witness && !member->leaves)
-        snprintf(ret_command, INCLUSION_TEXT_MAX, "ttorch member set %s --priority 100", member->name);
+        str_print(ret_command, INCLUSION_TEXT_MAX, "ttorch member set %s --priority 100", member->name);
     return *ret_command != '\0';
 }
 

@@ -160,7 +160,7 @@ void cloning_ended(struct core *core, const struct operation_result *result) {
         cloning->failed_at = core->now;
         if (result->lacked_space && !result->lacked_wal_space && !core->op.operation.discards_old)
             cloning->too_few_bytes = cloning->fitted_bytes;
-        (void)str_shorten(cloning->why, sizeof cloning->why, result->error.text);
+        (void)STR_SET(cloning->why, "%s", result->error.text);
     }
 }
 

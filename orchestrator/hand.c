@@ -1,8 +1,6 @@
 #include "orchestrator/hand.h"
 
-#include <stdio.h>
-#include <string.h>
-
+#include "base/str.h"
 #include "model/pause.h"
 #include "model/planted.h"
 #include "orchestrator/delay/replica.h"
@@ -108,14 +106,14 @@ static void judge_order(struct core *core, enum operation_kind usual) {
     if (order != NULL && order->number != core->hand.order)
         core->hand = (struct hand){
             .order = order->number, .stops = !order->starts, .known_since = core->now, .was_paused = true};
-    if (open_order(core) == NULL || !facts_are_newer_than_order(core))
+    if (order == NULL || open_order(core) == NULL || !facts_are_newer_than_order(core))
         return;
     const char *failure = is_carried_out(core, order)  ? ""
                           : operation_has_failed(core) ? core->op.trouble
                           : order->starts              ? start_obstacle(core, usual)
                                                        : NULL;
     core->hand.ended = failure != NULL;
-    snprintf(core->hand.failure, sizeof core->hand.failure, "%s", failure != NULL ? failure : "");
+    STR_SET(core->hand.failure, "%s", failure != NULL ? failure : "");
 }
 
 struct next_op hand_next_op(struct core *core, struct next_op usual) {
@@ -183,14 +181,13 @@ void hand_observe(const struct core *core, Observation *own) {
     own->hand = facts->hand;
     bool serves = facts->server == SERVER_PRIMARY || facts->server == SERVER_STANDBY;
     if (core_is_paused(core) && !serves && core->hand.failure[0] != '\0' && facts->hand == HAND_NONE)
-        snprintf(own->trouble, sizeof own->trouble, "%s", core->hand.failure);
+        STR_SET(own->trouble, "%s", core->hand.failure);
     if (facts->hand != HAND_SERVER)
         return;
     memcpy(remedy, facts->hand_command, sizeof remedy);
     if (core_is_paused(core) && core->topology.protocol >= PROTOCOL_OF_GRANTS) {
-        snprintf(remedy, sizeof remedy, "ttorch start %s", core->config.name);
-        snprintf(own->trouble, sizeof own->trouble, "ttorch does not use this server; to restart it under ttorch: %s",
-                 remedy);
+        STR_SET(remedy, "ttorch start %s", core->config.name);
+        STR_SET(own->trouble, "ttorch does not use this server; to restart it under ttorch: %s", remedy);
     }
     memcpy(problems.list, own->problems, sizeof(Problem) * problems.count);
     problem_add(&problems, "started_by_hand", core_is_paused(core) ? PROBLEM_WARNING : PROBLEM_NO_TAKEOVER, remedy,

@@ -1,7 +1,6 @@
 #include "orchestrator/jobs.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "model/delay/delay.h"
@@ -310,7 +309,7 @@ static bool end_restart(struct core *core, struct actions *actions, const Job *j
         if (!member_is_remote(topology, member))
             return end_job(core, actions, job, JOB_RESULT_FAILED, "was given up: %s is down, and has not restarted",
                            member->name);
-        str_append(remote, sizeof remote, "%s%s", *remote != '\0' ? ", " : "", member->name);
+        STR_ADD(remote, "%s%s", *remote != '\0' ? ", " : "", member->name);
     }
     if (*remote != '\0')
         return end_job(core, actions, job, JOB_RESULT_FAILED,

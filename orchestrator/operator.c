@@ -133,18 +133,16 @@ static void fill_settings(const struct core *core, const struct event *event, co
     const Settings *settings = &command->body.change_settings.settings, *now = &core->topology.settings;
     char text[140] = "", undoes[40] = "";
     if (event->request.number != 0)
-        snprintf(undoes, sizeof undoes, CHANGE_RECORD_UNDO "%llu: ", (unsigned long long)event->request.number);
+        STR_SET(undoes, CHANGE_RECORD_UNDO "%llu: ", (unsigned long long)event->request.number);
     if (settings->durability != now->durability)
-        str_append(text, sizeof text, ", durability %s -> %s", durability_name(now->durability),
-                   durability_name(settings->durability));
+        STR_ADD(text, ", durability %s -> %s", durability_name(now->durability), durability_name(settings->durability));
     if (settings->lease_ms != now->lease_ms)
-        str_append(text, sizeof text, ", lease %u ms -> %u ms", now->lease_ms, settings->lease_ms);
+        STR_ADD(text, ", lease %u ms -> %u ms", now->lease_ms, settings->lease_ms);
     if (settings->max_loss_bytes != now->max_loss_bytes)
-        str_append(text, sizeof text, ", max_loss %s -> %s", size_text(now->max_loss_bytes, before),
-                   size_text(settings->max_loss_bytes, after));
+        STR_ADD(text, ", max_loss %s -> %s", size_text(now->max_loss_bytes, before),
+                size_text(settings->max_loss_bytes, after));
     if (settings->failover != now->failover)
-        str_append(text, sizeof text, ", failover %s -> %s", failover_mode_name(now->failover),
-                   failover_mode_name(settings->failover));
+        STR_ADD(text, ", failover %s -> %s", failover_mode_name(now->failover), failover_mode_name(settings->failover));
     command_set_reason(command, CHANGE_RECORD_HEAD "%s%s", who, undoes, text[0] != '\0' ? text + 2 : "nothing new");
 }
 

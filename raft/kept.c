@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/checksum.h"
@@ -29,7 +28,7 @@ static status write_state(struct consensus *consensus, struct error *error) {
     size_t length = consensus->callbacks.snapshot(consensus->user, bytes, SNAPSHOT_BYTES_MAX);
 
     if (length == 0)
-        return error_set(error, "out of memory");
+        return error_set(error, "the cluster's state does not fit into a snapshot");
     auto_free char *text = memory_zeroed(HEAD_MAX + 2 * length);
     char *at = text + snprintf(text, HEAD_MAX, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx32 " ",
                                consensus->identity.cluster_id, consensus->identity.raft_id, consensus->feed.index,

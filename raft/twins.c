@@ -1,7 +1,5 @@
 #include "raft/twins.h"
 
-#include <string.h>
-
 #include "base/checksum.h"
 #include "base/str.h"
 #include "raft/meeting.h"

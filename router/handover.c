@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/str.h"
 #include "router/handover.pb.h"
 #include "router/keep/mover.h"
 #include "router/parcel.h"
@@ -82,7 +83,7 @@ static bool pack_all(struct packing *packing, const struct listeners *listeners,
     const struct session_list *lists[] = {&sessions->relaying, &sessions->pending, &sessions->pending};
     const struct session *session;
     char *text = router_state_format(state);
-    snprintf(head.state, sizeof head.state, "%s", text != NULL ? text : "");
+    STR_SET(head.state, "%s", text != NULL ? text : "");
     free(text);
     head.version = HANDOVER_VERSION;
     head.listeners = listeners->count;

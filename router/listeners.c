@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/names.h"
+#include "base/str.h"
 #include "router/sessions/admit.h"
 
 #define BACKLOG     65535 /* Linux lowers it to net.core.somaxconn */
@@ -122,7 +123,7 @@ static status open_one(struct listeners *listeners, const struct wanted *wanted,
         return error_set(error, "out of memory");
     listeners->count++;
     if (!wanted->reads)
-        snprintf(listeners->addresses.addresses[listeners->addresses.count++], INET6_ADDRSTRLEN, "%s", wanted->host);
+        str_print(listeners->addresses.addresses[listeners->addresses.count++], INET6_ADDRSTRLEN, "%s", wanted->host);
     return OK;
 }
 

@@ -227,10 +227,10 @@ int main(int argc, char **argv) {
     (void)argc;
     static char details[2048] = "Settings, from the environment:\n";
     router_settings_describe(details, sizeof details);
-    str_append(details, sizeof details,
-               "\nSignals: SIGHUP starts the program file again, and keeps all connections. SIGUSR1 leaves them to "
-               "systemd for a restart. SIGTERM closes them and exits.\n\nExit codes: 1 could not start, 2 invalid "
-               "command line, 78 invalid settings");
+    STR_ADD(details,
+            "\nSignals: SIGHUP starts the program file again, and keeps all connections. SIGUSR1 leaves them to "
+            "systemd for a restart. SIGTERM closes them and exits.\n\nExit codes: 1 could not start, 2 invalid "
+            "command line, 78 invalid settings");
     const struct program program = {
         .name = "ttorch-router",
         .summary = "Give the applications of this host one port for writes and one for reads.",

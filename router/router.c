@@ -54,10 +54,9 @@ static void fill_report(void *user, RouterReport *ret_report) {
     const struct sessions *sessions = &router->sessions;
     const struct session *session;
     (void)gethostname(ret_report->host, sizeof ret_report->host - 1);
-    snprintf(ret_report->version, sizeof ret_report->version, "%s", ttorch_version);
-    snprintf(ret_report->site, sizeof ret_report->site, "%s", router->settings->site);
-    snprintf(ret_report->url_address, sizeof ret_report->url_address, "%.45s",
-             router_files_address(&router->settings->listen));
+    STR_SET(ret_report->version, "%s", ttorch_version);
+    STR_SET(ret_report->site, "%s", router->settings->site);
+    STR_SET(ret_report->url_address, "%.45s", router_files_address(&router->settings->listen));
     ret_report->had_clients = sessions->had_clients;
     ret_report->is_unused = uv_now(sessions->loop) > sessions->used_at_ms + UNUSED_AFTER_MS;
     ret_report->is_optional = router->settings->is_optional;
@@ -133,12 +132,12 @@ static void log_routes(struct router *router) {
     if (readers[0] == '\0')
         list_readers(&router->servers, false, readers, sizeof readers);
     if (readers[0] == '\0' && has_primary && !primary->is_lost && router->servers.read_primary)
-        str_append(readers, sizeof readers, "%s", primary->route.name);
-    str_append(summary, sizeof summary, "writes %s%s; reads %s%s%s", has_primary ? "go to " : "wait",
-               has_primary ? primary->route.name : "", readers[0] != '\0' ? "go to " : "wait", readers,
-               router->merge.routes.fresh ? "" : "; no news from a member with a majority");
+        STR_ADD(readers, "%s", primary->route.name);
+    STR_ADD(summary, "writes %s%s; reads %s%s%s", has_primary ? "go to " : "wait",
+            has_primary ? primary->route.name : "", readers[0] != '\0' ? "go to " : "wait", readers,
+            router->merge.routes.fresh ? "" : "; no news from a member with a majority");
     if (lacks_own_site(&router->servers))
-        str_append(summary, sizeof summary, "; no server is known at its site %s", router->servers.site);
+        STR_ADD(summary, "; no server is known at its site %s", router->servers.site);
     if (strcmp(summary, router->summary) == 0)
         return;
     memcpy(router->summary, summary, sizeof summary);
@@ -205,7 +204,7 @@ static void on_routes(void *user, const Routes *routes) {
 
 static void on_member_lost(void *user, const char *member, const char *why) {
     struct router *router = user;
-    snprintf(router->trouble, sizeof router->trouble, "%s: %s", member, why);
+    STR_SET(router->trouble, "%s: %s", member, why);
     log_warning("no news from %s", router->trouble);
     merge_forget(&router->merge, member);
     apply_news(router);
@@ -268,7 +267,7 @@ static void log_start(const struct router *router, unsigned resumed) {
     const struct router_listen *listen = &router->listeners.addresses;
     char hosts[sizeof listen->addresses + 2 * ROUTER_LISTEN_MAX] = "";
     for (unsigned i = 0; i < listen->count; i++)
-        str_append(hosts, sizeof hosts, "%s%s", i > 0 ? ", " : "", listen->addresses[i]);
+        STR_ADD(hosts, "%s%s", i > 0 ? ", " : "", listen->addresses[i]);
     log_notice("ttorch-router %s listens on %s: port %u for writes, port %u for reads", ttorch_version, hosts,
                router->settings->port, router->settings->read_port);
     if (resumed > 0)

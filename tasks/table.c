@@ -65,7 +65,7 @@ static void prepare_process(char **argv, bool is_of_command) {
         person_forget();
     }
     (void)prctl(PR_SET_NAME, PROCESS_NAME);
-    snprintf(argv[0], strlen(argv[0]) + 1, "%-*s", (int)strlen(argv[0]), PROCESS_NAME); /* for "ps aux" */
+    str_print(argv[0], strlen(argv[0]) + 1, "%-*s", (int)strlen(argv[0]), PROCESS_NAME); /* for "ps aux" */
     signal(SIGPIPE, SIG_IGN);
     signal(SIGCHLD, SIG_DFL);
     config_guard_clients(config_become_owner);

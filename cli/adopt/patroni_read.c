@@ -3,9 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -77,7 +75,7 @@ static bool look(const struct source *source, const char *path, char *ret_value,
     name[length++] = '=';
     for (size_t at = 0; source->environment != NULL && at < source->length; at += strlen(source->environment + at) + 1)
         if (strncmp(source->environment + at, name, length) == 0) {
-            snprintf(ret_value, size, "%s", source->environment + at + length);
+            str_print(ret_value, size, "%s", source->environment + at + length);
             return true;
         }
     for (unsigned i = source->count; i > 0; i--)
@@ -117,7 +115,7 @@ static void read_unit(pid_t pid, char *ret_unit, size_t size) {
     const char *end = strstr(text, ".service"), *begin = end;
     while (begin != NULL && begin > text && begin[-1] != '/')
         begin--;
-    snprintf(ret_unit, size, "%.*s", end != NULL ? (int)(end - begin) : 0, end != NULL ? begin : "");
+    str_print(ret_unit, size, "%.*s", end != NULL ? (int)(end - begin) : 0, end != NULL ? begin : "");
 }
 
 /* The word behind "patroni", "/opt/venv/bin/patroni", "python3 -m patroni" or "patroni.py"; NULL: it is none. */
@@ -138,10 +136,10 @@ static void find_path(pid_t pid, const char *name, char *ret_path, size_t size) 
     (void)path_read_link(STR_FORMAT("/proc/%d/root", (int)pid), root, sizeof root);
     (void)path_read_link(STR_FORMAT("/proc/%d/cwd", (int)pid), work, sizeof work);
     if (strcmp(root, "/") != 0)
-        snprintf(ret_path, size, "/proc/%d/root%s%s%s", (int)pid, name[0] == '/' ? "" : work, name[0] == '/' ? "" : "/",
-                 name);
+        str_print(ret_path, size, "/proc/%d/root%s%s%s", (int)pid, name[0] == '/' ? "" : work,
+                  name[0] == '/' ? "" : "/", name);
     else
-        snprintf(ret_path, size, "%s%s%s", name[0] == '/' ? "" : work, name[0] == '/' ? "" : "/", name);
+        str_print(ret_path, size, "%s%s%s", name[0] == '/' ? "" : work, name[0] == '/' ? "" : "/", name);
 }
 
 /* What is sought: the Patroni with that data directory, or with that file. */
@@ -180,7 +178,7 @@ static void visit(void *user, pid_t pid) {
         find_path(pid, word, path, sizeof path);
         (void)read_texts(&source, path, &ignored);
         auto_free char *real = realpath(path, NULL);
-        snprintf(found.file, sizeof found.file, "%.*s", PATH_MAX_LENGTH, real != NULL ? real : path);
+        STR_SET(found.file, "%.*s", PATH_MAX_LENGTH, real != NULL ? real : path);
     }
     search->length = proc_read(pid, "environ", search->environment, sizeof search->environment);
     source.environment = search->environment;
@@ -230,7 +228,7 @@ static status locate(struct patroni *patroni, const char *file, struct error *er
     auto_free char *real = realpath(file, NULL);
     if (real == NULL)
         return error_set(error, "%s: %s", file, strerror(errno));
-    snprintf(patroni->file, sizeof patroni->file, "%s", real);
+    STR_SET(patroni->file, "%s", real);
     patroni->is_roots = !control.can_write && stat(real, &info) == 0 && S_ISREG(info.st_mode);
     return OK;
 }
@@ -258,7 +256,7 @@ status patroni_read(struct patroni *ret_patroni, const char *file, struct error 
     bool is_yaml = source.count == 0 || tree_read(&tree, source.texts[0], error) == OK;
     const char *name = getenv("PATRONI_NAME");
     if (name != NULL && (found.name[0] == '\0' || !search.is_found)) /* as in Patroni, it outranks the file */
-        snprintf(found.name, sizeof found.name, "%s", name);
+        STR_SET(found.name, "%s", name);
     if (!has_directory && !is_yaml)
         return error_prefix(error, "%s", file);
     if (!has_directory)

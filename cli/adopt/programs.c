@@ -66,7 +66,7 @@ status programs_choose(char ret_programs[static PATH_MAX_LENGTH + 1], const char
         return error_set(error, "--bin-directory: %s has PostgreSQL %u, but the cluster uses PostgreSQL %u", given,
                          found, major);
     if (found != 0 && (major == 0 || found == major))
-        snprintf(ret_programs, PATH_MAX_LENGTH + 1, "%s", named);
+        str_print(ret_programs, PATH_MAX_LENGTH + 1, "%s", named);
     else if ((found = layout_find_programs(major, ret_programs, PATH_MAX_LENGTH + 1)) == 0)
         return refuse_none(major, error);
     if (layout_supports(found))

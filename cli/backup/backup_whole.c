@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "base/file.h"
@@ -116,7 +115,7 @@ static int restore_anew(const struct client *client, const struct backups *backu
                         consent.accepts_problems, &error) != OK)
         return cli_failed(&error);
     if (consent.repository != NULL)
-        snprintf(task.kept.repository, sizeof task.kept.repository, "%s", consent.repository);
+        STR_SET(task.kept.repository, "%s", consent.repository);
     if (consent.staging.is_wanted)
         print_staging_plan(own, steps, &task.kept, consent.details);
     else

@@ -66,7 +66,7 @@ static void note_gap(void *user, const char *why) {
     unsigned count = search->gaps_count;
     if (count == 0 || (count < GAPS_MAX && search->gaps[count - 1].before_us != 0)) {
         search->gaps[count].after_us = search->last_us;
-        str_shorten(search->gaps[count].why, sizeof search->gaps[count].why, why);
+        STR_SET(search->gaps[count].why, "%s", why);
         search->gaps_count++;
     }
     search->gaps[search->gaps_count - 1].before_us = 0;
@@ -125,17 +125,17 @@ static void print_heading(const struct entry *entry) {
     const struct loss *loss = &entry->first->loss;
     char time[MOMENT_MAX], line[(TABLES_MAX + 2) * QUALIFIED_MAX] = "";
     const char *number = STR_FORMAT("with OID %u", loss->database);
-    str_append(line, sizeof line, "%s  database %s: %s", loss_print_time(loss->commit_us, false, time),
-               entry->first->database[0] != '\0' ? entry->first->database : number, verbs[loss->kind]);
+    STR_ADD(line, "%s  database %s: %s", loss_print_time(loss->commit_us, false, time),
+            entry->first->database[0] != '\0' ? entry->first->database : number, verbs[loss->kind]);
     if (loss->rows > 0)
-        str_append(line, sizeof line, " of %llu row%s in", (unsigned long long)loss->rows, plural(loss->rows));
+        STR_ADD(line, " of %llu row%s in", (unsigned long long)loss->rows, plural(loss->rows));
     for (unsigned i = 0; i < entry->named && i < TABLES_MAX; i++)
-        str_append(line, sizeof line, "%s %s", i > 0 ? "," : "", entry->tables[i]);
+        STR_ADD(line, "%s %s", i > 0 ? "," : "", entry->tables[i]);
     if (entry->named > TABLES_MAX)
-        str_append(line, sizeof line, " and %u more", entry->named - TABLES_MAX);
+        STR_ADD(line, " and %u more", entry->named - TABLES_MAX);
     if (entry->unnamed > 0)
-        str_append(line, sizeof line, "%s %u relation%s of unknown name", entry->named > 0 ? " and" : "",
-                   entry->unnamed, plural(entry->unnamed));
+        STR_ADD(line, "%s %u relation%s of unknown name", entry->named > 0 ? " and" : "", entry->unnamed,
+                plural(entry->unnamed));
     text_clean(line);
     puts(line);
 }

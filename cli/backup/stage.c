@@ -65,7 +65,7 @@ static status check_replaced(const struct stage_words *words, const struct clust
         return OK;
     for (const struct member_status *member = own->members; member < own->members_end; member++)
         if (holds_data(member))
-            str_append(hosts, sizeof hosts, "%s%s (%s)", hosts[0] != '\0' ? ", " : "", member->name, member->host);
+            STR_ADD(hosts, "%s%s (%s)", hosts[0] != '\0' ? ", " : "", member->name, member->host);
     fprintf(plan, "  the databases %s on %s are lost\n", databases, hosts);
     if (words->replaces != NULL)
         return OK;

@@ -1,6 +1,5 @@
 /* Which lines of pg_hba.conf let other hosts replicate. They keep their quotes: a role "all" is not everybody. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/memory.h"
 #include "base/str.h"
@@ -50,7 +49,7 @@ status hba_replication(const char *hba, const char *user, char *ret_yaml, size_t
     unsigned count = 0;
     size_t used = 0;
     bool fits = true;
-    snprintf(quoted_user, sizeof quoted_user, "\"%s\"", user);
+    STR_SET(quoted_user, "\"%s\"", user);
     ret_yaml[0] = '\0';
     for (const char *at = text; fits && *at != '\0'; at = str_next_line(at)) {
         struct hba_field fields[HBA_FIELDS_MAX];

@@ -32,7 +32,7 @@ static void check_firewalld(struct host_findings *findings, const struct config 
     struct firewalld *firewalld;
     struct error error;
     if (firewalld_open(&firewalld, &error) == FAILED)
-        str_append(findings->notes, sizeof findings->notes, "%s.\n", error.text);
+        STR_ADD(findings->notes, "%s.\n", error.text);
     if (firewalld == NULL)
         return;
     for (const struct config_member *other = config->members; other < config->members + config->members_count;
@@ -55,7 +55,7 @@ static void check_selinux(struct host_findings *findings, const struct config *c
     struct words text, remedy;
     if (!selinux_is_enforcing())
         return;
-    str_append(findings->notes, sizeof findings->notes, "%s\n", SELINUX_NOTE);
+    STR_ADD(findings->notes, "%s\n", SELINUX_NOTE);
     pid_t postmaster = pid_file_read_postmaster(directories[0]);
     for (unsigned i = 0; postmaster != 0 && i < 2; i++)
         if (selinux_find_wrong_label(postmaster, directories[i], &text, &remedy))
@@ -68,7 +68,7 @@ static void check_sandbox(struct host_findings *findings, const struct config *c
     if (config_member_has_data(&config->members[config->self]))
         sandbox_describe_limits(limits, sizeof limits);
     if (limits[0] != '\0')
-        str_append(findings->notes, sizeof findings->notes, "On this host, %s.\n", limits);
+        STR_ADD(findings->notes, "On this host, %s.\n", limits);
 }
 
 void host_findings_collect(struct host_findings *ret_findings, const char *settings_file) {

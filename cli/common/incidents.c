@@ -1,7 +1,5 @@
 #include "cli/common/incidents.h"
 
-#include <string.h>
-
 #include "base/str.h"
 #include "client/text.h"
 

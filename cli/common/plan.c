@@ -52,7 +52,7 @@ void plan_print_restarts(const struct client *client, const struct cluster_statu
     char names[MEMBERS_MAX * (NAME_MAX_LENGTH + 1) + 1] = "";
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
         if (member->pending_restart)
-            str_append(names, sizeof names, "%s%s", *names != '\0' ? "," : "", member->name);
+            STR_ADD(names, "%s%s", *names != '\0' ? "," : "", member->name);
     in_place &= status_member(cluster, cluster->primary)->pending_restart || *names == '\0';
     struct error error;
     json_auto_t *plan = NULL;

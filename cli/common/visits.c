@@ -1,8 +1,8 @@
 #include "cli/common/visits.h"
 
 #include <netdb.h>
-#include <stdio.h>
-#include <string.h>
+
+#include "base/str.h"
 
 #define ANSWER_WITHIN_MS 5000 /* a handshake takes a few round trips, and a person waits */
 
@@ -29,7 +29,7 @@ static void on_deadline(uv_timer_t *timer) { uv_stop(timer->loop); }
 static void begin_visit(struct visit *visit, const RouteServer *server, uv_loop_t *loop) {
     *visit = (struct visit){.server = server};
     if (!visit_find_address(server->host, NULL, visit->address))
-        snprintf(visit->address, sizeof visit->address, "%s", server->address);
+        STR_SET(visit->address, "%s", server->address);
     if (visit->address[0] == '\0')
         (void)error_set(&visit->error, "this host cannot resolve that name");
     else if (served_ask(&visit->asking, loop, visit->address, (uint16_t)server->port, on_served, visit,

@@ -197,9 +197,9 @@ static int run(void) {
     unsigned action = 0;
     char scope[NAME_MAX_LENGTH + 2];
     if (given.member != NULL)
-        snprintf(scope, sizeof scope, "@%s", given.member);
+        STR_SET(scope, "@%s", given.member);
     else
-        snprintf(scope, sizeof scope, "%s", given.primary ? "primary" : given.standbys ? "standbys" : "all");
+        STR_SET(scope, "%s", given.primary ? "primary" : given.standbys ? "standbys" : "all");
     while (given.action != NULL && strcmp(actions[action], given.action) != 0)
         action++;
     return config_run((struct config_request){.verb = &verb_config,

@@ -1,6 +1,5 @@
 /* Parameters that somebody set by ALTER SYSTEM. They count on one host only, and a failover leaves them behind. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "cli/config/config_request.h"

@@ -2,7 +2,6 @@
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
-#include <string.h>
 #include <strings.h>
 
 #include "base/str.h"
@@ -36,7 +35,7 @@ static bool take_core(const char *line, json_t *core, status *ret_result, struct
     *ret_result = OK;
     if (document_next(line + 1, &setting) == NULL || !config_is_core(setting.name))
         return false;
-    snprintf(value, sizeof value, "%.*s", (int)setting.length, setting.value);
+    STR_SET(value, "%.*s", (int)setting.length, setting.value);
     if (strcmp(setting.scope, "all") != 0)
         *ret_result =
             error_set(error, "%s is the same for all members; omit --member, --primary and --standbys", setting.name);
@@ -117,7 +116,7 @@ static bool print_overridden(const struct cluster_status *cluster, const json_t 
             else if (str_starts_with(name, VARIABLE_PREFIX))
                 by_variable = print_variable(text_of(trial, "member"), name);
             else if (*name != '\0')
-                str_append(names, sizeof names, "%s%s", *names != '\0' ? ", " : "", name);
+                STR_ADD(names, "%s%s", *names != '\0' ? ", " : "", name);
         }
         if (*names != '\0') {
             can_import = can_import && strstr(names, "http.listen") == NULL;

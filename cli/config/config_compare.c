@@ -1,7 +1,6 @@
 #include "cli/config/config_compare.h"
 
 #include <ctype.h>
-#include <string.h>
 
 #include "base/lookalike.h"
 #include "base/str.h"
@@ -224,7 +223,7 @@ static status compare_members(struct comparison *with, unsigned node, struct err
     }
     for (unsigned key = tree->nodes[node].first; key != 0; key = tree_next_key(tree, key)) {
         unsigned value = tree_value(tree, key);
-        snprintf(scope, sizeof scope, "@%.70s", tree->nodes[key].value);
+        STR_SET(scope, "@%.70s", tree->nodes[key].value);
         if (!tree_is_nothing(tree, value) && tree->nodes[value].kind != TREE_SECTION)
             return refuse(tree, value, error, "members: %s: expected sections such as parameters", scope + 1);
         if (compare_sections(with, value, scope, error) != OK)
@@ -245,7 +244,7 @@ static status write_ordered_line(const struct comparison *with, unsigned item, s
         if (tree->nodes[key->next].next != 0 || (!is_member && !STR_IS_ONE_OF(name, "primary", "standbys")))
             return refuse(tree, item, error,
                           ORDERED ": expected a line, \"primary: LINE\", \"standbys: LINE\" or \"member NAME: LINE\"");
-        snprintf(scope, sizeof scope, "%s%.70s", is_member ? "@" : "", is_member ? name + 7 : name);
+        STR_SET(scope, "%s%.70s", is_member ? "@" : "", is_member ? name + 7 : name);
         node = &tree->nodes[tree_resolve(tree, key->next)];
     }
     if (node->kind != TREE_SCALAR || node->value[0] == '\0' || strchr(node->value, '\n') != NULL)

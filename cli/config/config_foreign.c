@@ -1,7 +1,6 @@
 #include "cli/config/config_foreign.h"
 
 #include <ctype.h>
-#include <string.h>
 #include <strings.h>
 
 #include "base/lookalike.h"

@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "cli/config/config_order.h"
@@ -35,7 +34,7 @@ int config_history(const struct config_request *request) {
         struct change_record record = change_record_decode(reason);
         table_cell(table, BOLD, STR_FORMAT("%" PRId64, number_of(entry, "number")));
         table_cell(table, PLAIN, text_time(number_of(entry, "time_ms"), 0, text));
-        snprintf(who, sizeof who, "%.*s", (int)record.author_length, reason);
+        STR_SET(who, "%.*s", (int)record.author_length, reason);
         table_cell(table, PLAIN, who);
         table_cell(table, PLAIN, record.summary);
     }
@@ -88,7 +87,7 @@ static size_t count_access_rules(const json_t *lines, size_t count, char sign, c
 
 /* Whether the access rules of this scope are exactly those that the change has written, in their order. */
 static bool has_written_all(const json_t *config, const json_t *lines, const char *scope) {
-    struct document_line line;
+    struct document_line line = {.value = ""};
     size_t at = 0;
     EACH_ROW(setting, json_object_get(config, "settings")) {
         if (!setting_matches(setting, scope, "pg_hba"))

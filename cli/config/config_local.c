@@ -1,7 +1,5 @@
 #include "cli/config/config_local.h"
 
-#include <string.h>
-
 #include "base/file.h"
 #include "base/names.h"
 #include "base/str.h"

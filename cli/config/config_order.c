@@ -1,7 +1,6 @@
 #include "cli/config/config_order.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/memory.h"
 #include "base/str.h"
@@ -44,7 +43,7 @@ static void mark_rejections(struct rules *rules) {
     char line[HBA_LINE_MAX];
     struct hba_field fields[HBA_FIELDS_MAX];
     for (struct rule *rule = rules->list; rule < rules->list + rules->count; rule++) {
-        snprintf(line, sizeof line, "%.*s", (int)rule->line.length, rule->line.value);
+        STR_SET(line, "%.*s", (int)rule->line.length, rule->line.value);
         unsigned count = hba_split(line, fields);
         rule->rejects = count > 0 && hba_field_is(&fields[count - 1], "reject");
     }
@@ -65,7 +64,7 @@ static void read_old(const json_t *config, struct rules *old) {
         struct rule *rule = &old->list[old->count];
         *rule = (struct rule){.line.value = text_of(setting, "value"), .place = STEP * (long)++old->count};
         rule->line.length = strlen(rule->line.value);
-        snprintf(rule->line.scope, sizeof rule->line.scope, "%s", text_of(setting, "scope"));
+        STR_SET(rule->line.scope, "%s", text_of(setting, "scope"));
     }
 }
 

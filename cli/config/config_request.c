@@ -1,6 +1,5 @@
 #include "cli/config/config_request.h"
 
-#include <string.h>
 #include <sys/random.h>
 
 #include "base/str.h"
@@ -16,7 +15,7 @@ int config_change_by(const struct config_request *request, const char *text, con
     FILE *out = STR_STREAM_REQUIRED(&changes);
     for (const char *at = text; *at != '\0'; at += strcspn(at, "\n") + 1) {
         bool removes = strncmp(at, "-all ", 5) == 0;
-        snprintf(name, sizeof name, "%.*s", removes ? (int)strcspn(at + 5, " \n") : 0, removes ? at + 5 : "");
+        STR_SET(name, "%.*s", removes ? (int)strcspn(at + 5, " \n") : 0, removes ? at + 5 : "");
         const char *instead = config_default_limit(request->config, name);
         if (instead != NULL && config_lines_have(text, "+all %s ", name))
             instead = NULL; /* the change has another value for it, as an undo does */

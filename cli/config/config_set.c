@@ -1,7 +1,6 @@
 /* `ttorch config set` and `unset`. */
 #include <ctype.h>
 #include <stdio.h>
-#include <string.h>
 #include <strings.h>
 
 #include "base/str.h"
@@ -33,11 +32,11 @@ static status check_member(const struct config_request *request, bool needs_post
 static void take_name(const char *text, size_t length, char *ret_name, size_t size) {
     while (length > 0 && strchr(" \t:", text[length - 1]) != NULL)
         length--;
-    snprintf(ret_name, size, "%.*s", (int)length, text);
+    str_print(ret_name, size, "%.*s", (int)length, text);
     for (char *at = ret_name; *at != '\0'; at++)
         *at = (char)tolower((unsigned char)*at);
     if (STR_IS_ONE_OF(ret_name, "hba", "ident"))
-        snprintf(ret_name, size, "pg_%s", ret_name[0] == 'h' ? "hba" : "ident");
+        str_print(ret_name, size, "pg_%s", ret_name[0] == 'h' ? "hba" : "ident");
 }
 
 /* ---- set ---- */
@@ -200,18 +199,17 @@ int config_unset(const struct config_request *request) {
                                        found) >= (int)(sizeof text - at))
                 return program_complain(request->verb, "too many lines for one change");
             unsets_rules |= is_of_cluster;
-            str_append(reason, sizeof reason, "%spg_hba%s %.60s removed", i > 0 ? ", " : "",
-                       config_lines_scope(request->scope, place), found);
+            STR_ADD(reason, "%spg_hba%s %.60s removed", i > 0 ? ", " : "", config_lines_scope(request->scope, place),
+                    found);
             continue;
         }
         if (config_value(request->config, request->scope, name) == NULL)
             return complain_unset(request, name);
         if (line != NULL && !is_of_cluster)
             return cli_fail("", "the cluster has no line \"%.200s\"; \"ttorch config show %s\" lists them", line, name);
-        str_append(text, sizeof text, "-%s %s%s%.800s\n", request->scope, name, line != NULL ? " " : "",
-                   line != NULL ? line : "");
-        str_append(reason, sizeof reason, "%s%.30s%s%s%.60s unset", i > 0 ? ", " : "", name,
-                   config_lines_scope(request->scope, place), line != NULL ? " " : "", line != NULL ? line : "");
+        STR_ADD(text, "-%s %s%s%.800s\n", request->scope, name, line != NULL ? " " : "", line != NULL ? line : "");
+        STR_ADD(reason, "%s%.30s%s%s%.60s unset", i > 0 ? ", " : "", name, config_lines_scope(request->scope, place),
+                line != NULL ? " " : "", line != NULL ? line : "");
     }
     return unsets_rules ? unset_with_access_rules(request, text, reason) : config_change_by(request, text, reason);
 }

@@ -3,7 +3,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -226,7 +225,7 @@ static status visit_settings(FILE *out, const struct config_request *request, co
     for (unsigned key = tree->nodes[section].first; key != 0; key = tree_next_key(tree, key)) {
         unsigned node = tree_value(tree, key);
         char path[160], value[1024];
-        snprintf(path, sizeof path, "%s%.80s", prefix, tree->nodes[key].value);
+        STR_SET(path, "%s%.80s", prefix, tree->nodes[key].value);
         /* Where HTTP listens goes with this host's address, certificate and rule for tokens. */
         bool is_common = config_place_of(path) == CONFIG_OF_CLUSTER && strcmp(prefix, "http.") != 0;
         if (is_common && out != NULL && settings_look(*text, path, value, sizeof value))

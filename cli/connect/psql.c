@@ -5,7 +5,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
 #include <sys/types.h>
@@ -122,8 +121,8 @@ static status fill_socket(struct command_line *line, const struct config *own, c
         return relay_start(own, &request, line->host, error);
     if (given.user != NULL && !(exists && info.st_uid == geteuid()))
         return error_set(error, "this user does not run PostgreSQL");
-    snprintf(line->host, sizeof line->host, "%s", directory);
-    snprintf(line->port, sizeof line->port, "%u", own->postgresql.port);
+    STR_SET(line->host, "%s", directory);
+    STR_SET(line->port, "%u", own->postgresql.port);
     return OK;
 }
 
@@ -160,7 +159,7 @@ static void fill_database(struct command_line *line, const char *usual) {
             line->database[length++] = '\\';
         line->database[length++] = *at;
     }
-    snprintf(line->database + length, sizeof line->database - length, "'");
+    str_print(line->database + length, sizeof line->database - length, "'");
 }
 
 static bool is_psql_in_path(uid_t user) {
@@ -212,9 +211,9 @@ static status fill_server(struct command_line *line, const struct config *own, c
     struct error why;
     if (strpbrk(server->host, "/@") != NULL) /* psql would log in there with the caller's rights */
         return error_set(error, "ttorchd names a unix socket as the address of %s", server->name);
-    snprintf(line->host, sizeof line->host, "%s", server->host);
-    snprintf(line->port, sizeof line->port, "%lld", (long long)server->port);
-    snprintf(line->role, sizeof line->role, "%s", given.user != NULL ? given.user : cluster->superuser);
+    STR_SET(line->host, "%s", server->host);
+    STR_SET(line->port, "%lld", (long long)server->port);
+    STR_SET(line->role, "%s", given.user != NULL ? given.user : cluster->superuser);
     bool wants_socket = strcmp(line->role, cluster->superuser) == 0 && !given.psql.names_server;
     bool is_ours = check_not_original(cluster, server, error) == OK;
     bool is_here = own != NULL && strcmp(own->member, server->name) == 0;
@@ -244,8 +243,8 @@ struct addresses {
 };
 
 static void add_address(struct addresses *known, const char *host, long long port) {
-    str_append(known->hosts, sizeof known->hosts, ",%s", host);
-    str_append(known->ports, sizeof known->ports, ",%lld", port);
+    STR_ADD(known->hosts, ",%s", host);
+    STR_ADD(known->ports, ",%lld", port);
 }
 
 static bool is_listed(const char *value, const char *list) {
@@ -306,8 +305,7 @@ static const char *find_foreign_variable(const struct addresses *known) {
 static status check_addresses(struct addresses *known, struct error *error) {
     char own_name[256] = "";
     (void)gethostname(own_name, sizeof own_name - 1);
-    str_append(known->hosts, sizeof known->hosts, ",localhost,127.0.0.1,::1,/tmp," LAYOUT_SOCKET_DIRECTORY ",%s",
-               own_name);
+    STR_ADD(known->hosts, ",localhost,127.0.0.1,::1,/tmp," LAYOUT_SOCKET_DIRECTORY ",%s", own_name);
     const char *name = find_foreign_variable(known);
     if (name == NULL)
         return OK;
@@ -319,7 +317,7 @@ static status check_addresses(struct addresses *known, struct error *error) {
 static status psql_variables_check(const struct cluster_status *cluster, const char *socket_directory,
                                    struct error *error) {
     struct addresses known = {0};
-    str_append(known.hosts, sizeof known.hosts, "%s", socket_directory);
+    STR_ADD(known.hosts, "%s", socket_directory);
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
         if (holds_data(member))
             add_address(&known, STR_FORMAT("%s,%s", member->host, member->hostaddr), member->port);
@@ -373,12 +371,9 @@ static status fill_from_router(struct command_line *line, const struct router_st
                               "the router knows no PostgreSQL of a member \"%s\"", given.member);
     if (given.standby && !has_replica)
         return error_set(error, "no standby serves readers now");
-    snprintf(line->host, sizeof line->host, "%s", named != NULL ? named->host : router_forms_host(&forms));
-    snprintf(line->port, sizeof line->port, "%u",
-             named != NULL   ? named->port
-             : given.standby ? forms.read_port
-                             : forms.port);
-    snprintf(line->role, sizeof line->role, "%s", given.user != NULL ? given.user : forms.user);
+    STR_SET(line->host, "%s", named != NULL ? named->host : router_forms_host(&forms));
+    STR_SET(line->port, "%u", named != NULL ? named->port : given.standby ? forms.read_port : forms.port);
+    STR_SET(line->role, "%s", given.user != NULL ? given.user : forms.user);
     if (named == NULL && !given.psql.names_server && strcmp(line->host, forms.address) != 0)
         setenv("PGHOSTADDR", forms.address, 1);
     if (given.standby) /* the port for reads can fall back to the primary */

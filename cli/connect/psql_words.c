@@ -78,7 +78,7 @@ static void note_connection_string(struct psql_words *taken, const char *text) {
             continue;
         taken->names_server |= STR_IS_ONE_OF(part->keyword, "host", "hostaddr", "port", "service");
         if (strcmp(part->keyword, "user") == 0)
-            taken->role = str_shorten(role, sizeof role, part->val);
+            taken->role = STR_SET(role, "%s", part->val);
     }
     PQconninfoFree(parts);
 }

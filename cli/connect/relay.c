@@ -235,6 +235,6 @@ status relay_start(const struct config *own, const struct relay_request *request
     AS_USER(request->psql_user == relay.user ? relay.user : 0);
     if (make_directory(error) != OK || fork_listener(request->port, request->psql_user, error) != OK)
         return FAILED;
-    snprintf(ret_directory, PATH_MAX_LENGTH + 1, "%s", relay.directory);
+    str_print(ret_directory, PATH_MAX_LENGTH + 1, "%s", relay.directory);
     return OK;
 }

@@ -1,6 +1,5 @@
 /* `ttorch replay`: stops a delayed replica, lets it replay until a time, and gets rows back from it. */
 #include <stdio.h>
-#include <string.h>
 #include <time.h>
 
 #include "base/str.h"
@@ -70,9 +69,8 @@ static FILE *messages(void) { return given.json || wants_rows() ? stderr : stdou
 static const char *time_text(int64_t ms, char buffer[static MOMENT_MAX]) {
     char day[TEXT_MAX], zone[TEXT_MAX] = "";
     text_local_time(ms, "%z", zone);
-    snprintf(buffer, MOMENT_MAX, "%s.%03d%.3s:%.2s", text_local_time(ms, "%F %T", day), (int)(ms % 1000), zone,
-             zone + 3);
-    return buffer;
+    return str_print(buffer, MOMENT_MAX, "%s.%03d%.3s:%.2s", text_local_time(ms, "%F %T", day), (int)(ms % 1000), zone,
+                     zone + 3);
 }
 
 /* Digits beyond the milliseconds are dropped, which makes the time earlier. */
@@ -164,7 +162,7 @@ static status wait_for(int64_t number, bool resumes, struct error *error) {
                                   given.member);
         if (!is_at_end() || strcmp(lsn, replica()->lsn) != 0)
             idle_since = time_now();
-        snprintf(lsn, sizeof lsn, "%s", replica()->lsn);
+        STR_SET(lsn, "%s", replica()->lsn);
         nsec patience = strcmp(replica()->state, "streaming") == 0 ? IDLE_FOR : CONNECTS_BY;
         if (!has_state("unknown") && (!has_state("seeking") || time_now() >= idle_since + patience))
             return OK;

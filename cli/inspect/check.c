@@ -1,5 +1,4 @@
 /* `ttorch check`: the verdict of /v1/health as cron and Nagios want it: one line, and an exit status. */
-#include <string.h>
 
 #include "base/str.h"
 #include "cli/common/cli.h"

@@ -7,13 +7,13 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "base/process/fork.h"
+#include "base/str.h"
 #include "cli/common/cli.h"
 
 #define SECRET_BYTES 16
@@ -71,7 +71,7 @@ static const char *find_path(const char *head, const char *secret) {
 static void pass_on(int browser, const char *socket_path, const char *path) {
     char bytes[16384];
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    snprintf(address.sun_path, sizeof address.sun_path, "%.*s", (int)sizeof address.sun_path - 1, socket_path);
+    STR_SET(address.sun_path, "%.*s", (int)sizeof address.sun_path - 1, socket_path);
     int daemon = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (daemon < 0 || connect(daemon, (struct sockaddr *)&address, sizeof address) != 0) {
         answer(browser, "502 Bad Gateway", "{\"error\": \"ttorchd does not answer\"}");
@@ -117,7 +117,7 @@ static status make_secret(char ret_secret[static 2 * SECRET_BYTES + 1], struct e
     if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
         return error_set(error, "could not get random bytes: %s", strerror(errno));
     for (size_t i = 0; i < sizeof bytes; i++)
-        snprintf(ret_secret + 2 * i, 3, "%02x", bytes[i]);
+        str_print(ret_secret + 2 * i, 3, "%02x", bytes[i]);
     return OK;
 }
 

@@ -1,7 +1,7 @@
 /* `ttorch verify`: a commit of the primary reaches every standby. */
 #include <stdio.h>
-#include <string.h>
 
+#include "base/str.h"
 #include "base/time.h"
 #include "cli/common/checkup.h"
 #include "cli/common/cli.h"
@@ -50,7 +50,7 @@ static status look(struct commit_test *commit_test, struct error *error) {
         commit_test->written = time_now();
     }
     const struct member_status *late = commit_test->commit != 0 ? find_late(cluster, commit_test->commit) : NULL;
-    snprintf(commit_test->late, sizeof commit_test->late, "%s", late != NULL ? late->name : "");
+    STR_SET(commit_test->late, "%s", late != NULL ? late->name : "");
     return primary != NULL ? OK
                            : error_set_hint(error, "To see the reason, run \"ttorch why\".", "there is no primary now");
 }

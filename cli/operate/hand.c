@@ -1,6 +1,5 @@
 /* `ttorch stop` and `ttorch start`: one member's PostgreSQL, during a pause. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "cli/common/cli.h"

@@ -1,6 +1,5 @@
 /* `ttorch pause`, `ttorch resume` and `ttorch cancel`. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "cli/common/cli.h"
@@ -74,8 +73,8 @@ static int run_pause(void) {
     uint64_t seconds = PAUSE_USUAL_S;
     char text[64] = "";
     if (given.duration[0] != NULL)
-        snprintf(text, sizeof text, "%.30s%s%.30s", given.duration[0], given.duration[1] != NULL ? " " : "",
-                 given.duration[1] != NULL ? given.duration[1] : "");
+        STR_SET(text, "%.30s%s%.30s", given.duration[0], given.duration[1] != NULL ? " " : "",
+                given.duration[1] != NULL ? given.duration[1] : "");
     if (text[0] != '\0' && (!read_time(text, &seconds) || seconds == 0))
         return program_complain(&verb_pause, "invalid duration \"%s\"; use one such as 30min or 2h", text);
     if (seconds > PAUSE_MOST_S)
@@ -330,8 +329,7 @@ static int check_is_clear(const struct cluster_status *cluster) {
     if (given.number != 0 || row_where(cluster->jobs, "kind", "restore") == NULL || json_array_size(cluster->jobs) == 1)
         return EXIT_DONE;
     json_array_foreach(cluster->jobs, i, job) {
-        str_append(list, sizeof list, "%s%lld (%s)", i > 0 ? ", " : "", (long long)number_of(job, "number"),
-                   text_of(job, "text"));
+        STR_ADD(list, "%s%lld (%s)", i > 0 ? ", " : "", (long long)number_of(job, "number"), text_of(job, "text"));
     }
     return cli_fail("Name one with --number N.", "there are several requests, and none was cancelled: %s", list);
 }

@@ -1,6 +1,5 @@
 /* `ttorch slot`: replication slots of subscribers, kept across failovers. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "cli/common/cli.h"
@@ -30,7 +29,7 @@ static void ready_cell(struct table *table, const json_t *slot) {
     size_t i;
     const json_t *name;
     json_array_foreach(json_object_get(slot, "ready"), i, name)
-        str_append(text, sizeof text, "%s%s", i > 0 ? " " : "", json_string_value(name));
+        STR_ADD(text, "%s%s", i > 0 ? " " : "", json_string_value(name));
     table_cell(table, *text != '\0' ? PLAIN : YELLOW, *text != '\0' ? text : "nowhere yet");
 }
 

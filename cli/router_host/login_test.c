@@ -90,7 +90,7 @@ static void describe_own_address(const struct visit *visit, char *ret_text, size
     if (probe >= 0 && connect(probe, (struct sockaddr *)&theirs, sizeof theirs) == 0 &&
         getsockname(probe, (struct sockaddr *)&own, &length) == 0 &&
         getnameinfo((struct sockaddr *)&own, length, address, sizeof address, NULL, 0, NI_NUMERICHOST) == 0)
-        snprintf(ret_text, size, "%s/%d", address, theirs.ss_family == AF_INET ? 32 : 128);
+        str_print(ret_text, size, "%s/%d", address, theirs.ss_family == AF_INET ? 32 : 128);
 }
 
 /* Returns the name for a command that people paste, or `otherwise` if it would need quotes. */
@@ -130,7 +130,7 @@ static void try_login(const struct visit *primary, const struct router_forms *fo
     const char *message = PQerrorMessage(connection), *fatal = strstr(message, ":  "); /* behind the severity */
     const char *start = fatal != NULL ? fatal + strlen(":  ") : message;
     char answer[ERROR_TEXT_MAX];
-    snprintf(answer, sizeof answer, "%.*s", (int)strcspn(start, "\n"), start);
+    STR_SET(answer, "%.*s", (int)strcspn(start, "\n"), start);
     text_clean(answer);
     bool is_admitted = PQstatus(connection) == CONNECTION_OK || PQconnectionNeedsPassword(connection);
     if (!is_admitted && strstr(answer, PG_HBA_CONF) != NULL)

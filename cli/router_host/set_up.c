@@ -54,11 +54,11 @@ bool router_has_unit(const char *file) { return strcmp(file, ROUTER_SETTINGS_FIL
 static status set_members(struct set_up *job, struct error *error) {
     char members[sizeof job->settings.members] = "", named[HOST_PLACE_MAX], place[HOST_PLACE_MAX];
     host_place(named, sizeof named, job->request->host, job->request->peer_port);
-    str_append(members, sizeof members, "%s", named);
+    STR_ADD(members, "%s", named);
     for (unsigned i = 0, count = 1; i < job->routes.sources_count && count < VOTERS_MAX; i++) {
         host_place(place, sizeof place, job->routes.sources[i].host, job->routes.sources[i].port);
         if (strcmp(place, named) != 0) {
-            str_append(members, sizeof members, ",%s", place);
+            STR_ADD(members, ",%s", place);
             count++;
         }
     }
@@ -68,8 +68,8 @@ static status set_members(struct set_up *job, struct error *error) {
 static status set_ports(struct set_up *job, struct error *error) {
     const struct router_request *request = job->request;
     char port[16], read_port[16];
-    snprintf(port, sizeof port, "%u", request->port);
-    snprintf(read_port, sizeof read_port, "%u", request->read_port != 0 ? request->read_port : request->port + 1);
+    STR_SET(port, "%u", request->port);
+    STR_SET(read_port, "%u", request->read_port != 0 ? request->read_port : request->port + 1);
     if (request->port != 0 && variables_set(&job->variables, "PORT", port, error) == FAILED)
         return FAILED;
     bool tracks_port = request->port != 0 && (job->before.port == 0 || request->port == job->before.read_port);
@@ -91,7 +91,7 @@ static status set_site(struct set_up *job, struct error *error) {
 static status set_directory(struct set_up *job, struct error *error) {
     char directory[PATH_MAX_LENGTH + 2] = ROUTER_DEFAULT_DIRECTORY;
     if (job->request->directory != NULL)
-        snprintf(directory, sizeof directory, "%s", job->request->directory);
+        STR_SET(directory, "%s", job->request->directory);
     else
         (void)variables_get(&job->variables, "DIRECTORY", directory, sizeof directory);
     if (job->has_unit && strcmp(directory, ROUTER_DEFAULT_DIRECTORY) != 0)
@@ -371,7 +371,7 @@ static void print_start_command(const struct set_up *job) {
     struct stat info;
     char as_owner[80] = "";
     if (privilege_has_root() && stat(job->settings.directory, &info) == 0 && info.st_uid != 0)
-        snprintf(as_owner, sizeof as_owner, "setpriv --reuid %u --regid %u --clear-groups ", info.st_uid, info.st_gid);
+        STR_SET(as_owner, "setpriv --reuid %u --regid %u --clear-groups ", info.st_uid, info.st_gid);
     printf("%s: (set -a; . '%s'; exec %sttorch-router)\n",
            job->runs ? "The router runs with other settings. Stop it, and start it again" : "Start the router",
            job->file, as_owner);

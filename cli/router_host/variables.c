@@ -86,7 +86,7 @@ bool variables_get(const struct variables *variables, const char *name, char *re
     bool is_quoted = length >= 2 && (value[0] == '"' || value[0] == '\'') && value[length - 1] == value[0];
     length -= is_quoted ? 2 : 0;
     if (length > 0)
-        snprintf(ret_value, size, "%.*s", (int)length, value + is_quoted);
+        str_print(ret_value, size, "%.*s", (int)length, value + is_quoted);
     return length > 0;
 }
 

@@ -1,5 +1,4 @@
 #include <stdio.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "cli/common/cli.h"
@@ -118,7 +117,7 @@ static int run(void) {
     if ((given.word != NULL) != (is_action("set") || is_action("run")))
         return program_complain(&verb_follow, "only set takes a connection string, and needs one: ttorch follow set "
                                               "\"host=db1,db2 user=mover\"");
-    if (is_action("run"))
+    if (given.word != NULL && is_action("run"))
         return strcmp(given.word, "look") == 0     ? look_at_source()
                : strcmp(given.word, "danger") == 0 ? danger_find_host()
                                                    : copy_settings_into(given.word);

@@ -16,7 +16,7 @@
 /* ttorchd writes the member's name into the label of its data directory. */
 static void read_name(const char *label, char name[static NAME_MAX_LENGTH + 1]) {
     auto_free char *text = file_read(label);
-    snprintf(name, NAME_MAX_LENGTH + 1, "NAME");
+    str_print(name, NAME_MAX_LENGTH + 1, "NAME");
     _Static_assert(NAME_MAX_LENGTH == 31, "as in the format");
     if (text != NULL)
         (void)sscanf(text, "member %31s", name);

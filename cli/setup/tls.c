@@ -64,8 +64,8 @@ static status check_members(const struct cluster_status *cluster, const json_t *
         const char *name = text_of(json_array_get(members, routes.servers_count), "name");
         RouteServer *server = &routes.servers[routes.servers_count];
         *server = (RouteServer){.port = (uint32_t)status_member(cluster, name)->port};
-        snprintf(server->name, sizeof server->name, "%s", name);
-        snprintf(server->host, sizeof server->host, "%s", status_member(cluster, name)->host);
+        STR_SET(server->name, "%s", name);
+        STR_SET(server->host, "%s", status_member(cluster, name)->host);
     }
     if (visit_servers(&routes, visits, error) != OK)
         return FAILED;
@@ -153,7 +153,7 @@ static status switch_urls(const struct client *client, struct error *error) {
     if (client_get(client, "/v1/config", &config, error) != OK)
         return FAILED;
     const char *set = config_value(config, "all", "publish.options");
-    snprintf(options_now, sizeof options_now, "%s", set != NULL ? set : setting_find("publish.options")->standard);
+    STR_SET(options_now, "%s", set != NULL ? set : setting_find("publish.options")->standard);
     if (!client_options_put(options_now, "sslmode", "verify-full") ||
         !client_options_put(options_now, "sslrootcert", CLUSTER_ROOT))
         return error_set_hint(error, "Remove a parameter from it.", "publish.options has no room for sslmode");

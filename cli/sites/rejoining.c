@@ -1,7 +1,6 @@
 #include "cli/sites/rejoining.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "client/text.h"

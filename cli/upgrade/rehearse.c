@@ -176,7 +176,7 @@ static json_t *make_report(const struct rehearsal *rehearsal, const struct backu
                            uint64_t data_bytes) {
     const struct task_order *order = &rehearsal->task.order;
     json_t *steps = json_array();
-    for (unsigned i = 0; i < rehearsal->done; i++)
+    for (unsigned i = 0; i < rehearsal->done && i < STEPS; i++)
         json_array_append_new(steps,
                               json_pack("{s:s, s:I}", "name", step_names[i], "ms", (json_int_t)rehearsal->step_ms[i]));
     if (rehearsal->failure.text[0] != '\0')

@@ -16,9 +16,9 @@ bool state_switch_is_due(const json_t *state) {
 }
 
 const char *state_begin_command(const json_t *state, char command[static BEGIN_COMMAND_MAX]) {
-    snprintf(command, BEGIN_COMMAND_MAX, "ttorch upgrade %lld%s --port %lld", (long long)number_of(state, "to_major"),
-             flag_of(state, "in_place") ? " --in-place" : "", (long long)number_of(state, "port"));
-    return command;
+    return str_print(command, BEGIN_COMMAND_MAX, "ttorch upgrade %lld%s --port %lld",
+                     (long long)number_of(state, "to_major"), flag_of(state, "in_place") ? " --in-place" : "",
+                     (long long)number_of(state, "port"));
 }
 
 unsigned report_print_findings(FILE *out, const json_t *state) {

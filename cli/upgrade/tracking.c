@@ -117,8 +117,8 @@ struct told {
 
 static void word_standbys(const json_t *state, char *line, size_t size) {
     const char *primary = text_of(state, "primary"), *separator = ": ";
-    snprintf(line, size, "PostgreSQL %lld accepts writes on %s; waiting for its standbys",
-             (long long)number_of(state, "live_major"), primary);
+    str_print(line, size, "PostgreSQL %lld accepts writes on %s; waiting for its standbys",
+              (long long)number_of(state, "live_major"), primary);
     EACH_ROW(member, json_object_get(state, "members")) {
         if (flag_of(member, "streams") || !flag_of(member, "heard") || state_is(member, "name", primary))
             continue;
@@ -133,13 +133,13 @@ static const char *word_progress(const json_t *state, char *line, size_t size) {
     bool was_granted = flag_of(json_object_get(state, "last_request"), "granted") && !state_switch_is_due(state) &&
                        strcmp(text_of(state, "phase"), "finishing") != 0;
     if (!state_has_contact(state))
-        snprintf(line, size, "this member has no contact with the majority");
+        str_print(line, size, "this member has no contact with the majority");
     else if (was_granted && !flag_of(state, "open"))
-        snprintf(line, size, "waiting for a primary with PostgreSQL %lld", live);
+        str_print(line, size, "waiting for a primary with PostgreSQL %lld", live);
     else if (was_granted && !flag_of(state, "redundant"))
         word_standbys(state, line, size);
     else
-        snprintf(line, size, "%s", text_of(state, "text"));
+        str_print(line, size, "%s", text_of(state, "text"));
     if (flag_of(state, "paused"))
         str_append(line, size, " (the cluster is paused; see \"ttorch resume\")");
     else if (*waiting != '\0' && flag_of(state, "ready"))
@@ -154,13 +154,13 @@ static void print_progress(const json_t *state, struct told *told) {
     const char *reason = text_of(state, "reason");
     if (strcmp(reason, told->reason) != 0 && *reason != '\0')
         puts(reason);
-    snprintf(told->reason, sizeof told->reason, "%s", reason);
+    STR_SET(told->reason, "%s", reason);
     bool is_soon = state_is(state, "phase", told->phase) && time_now() < told->at + LINE_PAUSE;
     if (!is_soon && strcmp(word_progress(state, line, sizeof line), told->line) != 0) {
         puts(line);
         report_print_findings(stdout, state);
         memcpy(told->line, line, sizeof line);
-        snprintf(told->phase, sizeof told->phase, "%s", text_of(state, "phase"));
+        STR_SET(told->phase, "%s", text_of(state, "phase"));
         told->at = time_now();
     }
     fflush(stdout);
@@ -182,7 +182,7 @@ static status track(const struct upgrade_order *order, int64_t number, enum goal
     const char *hint = choose_leaving_hint(*state, goal, goal == GOAL_SWITCHED);
     nsec ended_at = 0;
     struct told told = {.at = 0};
-    snprintf(told.reason, sizeof told.reason, "%s", text_of(*state, "reason"));
+    STR_SET(told.reason, "%s", text_of(*state, "reason"));
     while (waiter_get(&waiter, "/v1/upgrade", state)) {
         const json_t *next = *state;
         nsec answered_at = time_now();
@@ -217,7 +217,7 @@ static void warn_of_other_primary(const char *former, const json_t *state) {
 
 status tracking_await(const struct upgrade_order *order, int64_t number, enum goal goal, json_t **state) {
     char primary[NAME_MAX_LENGTH + 1];
-    snprintf(primary, sizeof primary, "%s", text_of(*state, "primary"));
+    STR_SET(primary, "%s", text_of(*state, "primary"));
     fflush(stdout);
     status result = track(order, number, goal, state);
     waiter_on_interrupt(NULL);

@@ -115,7 +115,7 @@ static int check_switch(const struct upgrade_order *order, bool goes_back, const
 static const char *plan_switch(const struct upgrade_order *order, const json_t *state, char *plan, size_t size) {
     long long live = number_of(state, "live_major"), side = number_of(state, "side_major");
     char when[TEXT_MAX];
-    snprintf(plan, size, "This changes the cluster from PostgreSQL %lld to %lld", live, side);
+    str_print(plan, size, "This changes the cluster from PostgreSQL %lld to %lld", live, side);
     if (order->at_ms != 0)
         str_append(plan, size, " at %s", text_time((int64_t)order->at_ms, number_of(state, "time_ms"), when));
     str_append(plan, size, "%s.\n",
@@ -238,8 +238,8 @@ static int steps_switch(const struct upgrade_order *order, bool goes_back, json_
 static const char *plan_finish(const json_t *state, char *plan, size_t size) {
     long long live = number_of(state, "live_major"), side = number_of(state, "side_major");
     bool is_switched = flag_of(state, "is_switched");
-    snprintf(plan, size, "This %s the upgrade: the cluster stays on PostgreSQL %lld.\n",
-             is_switched ? "finishes" : "cancels", live);
+    str_print(plan, size, "This %s the upgrade: the cluster stays on PostgreSQL %lld.\n",
+              is_switched ? "finishes" : "cancels", live);
     str_append(plan, size, "Each member removes its data of PostgreSQL %lld%s.\n", side,
                flag_of(state, "in_place") ? "" : ", and the primary removes the upgrade's objects from all databases");
     if (json_is_object(json_object_get(state, "request")))
@@ -308,7 +308,7 @@ static status look_here(struct look *look, const struct cluster_status *cluster,
         return error_set(error, "this user cannot read the settings of a member on this host");
     if (cli_open_host(&host, error) != OK)
         return FAILED;
-    snprintf(look->member, sizeof look->member, "%s", host.config->member);
+    STR_SET(look->member, "%s", host.config->member);
     if (json_is_object(status_member(cluster, look->member)->delay))
         return error_set(error, "%s is a delayed replica", look->member);
 
@@ -482,8 +482,7 @@ static bool upgrade_plan_refuses(const json_t *plan) { return json_array_size(js
 static const char *word_estimate(int64_t ms, char buffer[static TEXT_MAX]) {
     bool is_short = ms < 90000;
     int64_t unit = is_short ? 1000 : 60000;
-    snprintf(buffer, TEXT_MAX, "%lld %s", (long long)((ms + unit / 2) / unit), is_short ? "s" : "min");
-    return buffer;
+    return str_print(buffer, TEXT_MAX, "%lld %s", (long long)((ms + unit / 2) / unit), is_short ? "s" : "min");
 }
 
 static int64_t count_spare_bytes(const json_t *host) {

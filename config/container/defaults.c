@@ -22,7 +22,7 @@ status container_read_official(const char *name, char ret_value[static OFFICIAL_
                                                                              : error_prefix(error, "%s_FILE", name);
     if (has_value && (strlen(value) >= OFFICIAL_VALUE_MAX || strpbrk(value, "\r\n") != NULL))
         return error_set(error, "%s: must be one line of at most %d bytes", name, OFFICIAL_VALUE_MAX - 1);
-    snprintf(ret_value, OFFICIAL_VALUE_MAX, "%s", has_value ? value : "");
+    str_print(ret_value, OFFICIAL_VALUE_MAX, "%s", has_value ? value : "");
     return OK;
 }
 
@@ -54,7 +54,7 @@ bool container_stand_alone(char *const *argv) {
     if (!is_meant_alone(argv) || getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
         return false;
     for (size_t i = 0; i < sizeof bytes; i++)
-        str_append(key, sizeof key, "%02x", bytes[i]);
+        STR_ADD(key, "%02x", bytes[i]);
     setenv(VARIABLE_PREFIX "KEY", key, 1);
     setenv(VARIABLE_PREFIX "MEMBER", SINGLE_MEMBER, 1);
     setenv(VARIABLE_PREFIX "MEMBERS", SINGLE_MEMBER "=127.0.0.1", 1);

@@ -70,16 +70,12 @@ static status write_form(const char *path, void (*print)(FILE *out, const struct
                          const struct router_state *state, struct error *error) {
     const struct router_forms forms = router_files_client_forms(state, (char[CLIENT_TLS_MAX]){0});
     auto_free char *text = NULL;
-    FILE *out = STR_STREAM(&text);
-    if (out == NULL)
-        return error_set(error, "out of memory");
+    FILE *out = STR_STREAM_REQUIRED(&text);
     fprintf(out, "# Written by ttorch-router: cluster %s. Changes here are lost.\n",
             choose_harmless(state->routes.cluster_name, LETTERS "-", "?"));
     print(out, &forms);
-    status result = fclose(out) == 0 ? OK : error_set(error, "out of memory");
-    if (result == OK && !has_text(path, text))
-        result = file_write(path, 0644, text, error);
-    return result;
+    require(fclose(out) == 0);
+    return has_text(path, text) ? OK : file_write(path, 0644, text, error);
 }
 
 static status write_roots(const char *path, const char *roots, struct error *error) {

@@ -20,7 +20,7 @@ const char *router_forms_host(const struct router_forms *forms) {
  * connect_timeout would end a connection that the router holds during a failover. */
 static const char *router_forms_options(const struct router_forms *forms, char ret_options[static CLIENT_TLS_MAX]) {
     char copy[CLIENT_TLS_MAX], *rest = copy;
-    snprintf(copy, sizeof copy, "%s", forms->options);
+    STR_SET(copy, "%s", forms->options);
     ret_options[0] = '\0';
     for (const char *key, *value; (key = client_option_next(&rest, &value)) != NULL;)
         if (!STR_IS_ONE_OF(key, "host", "hostaddr", "port", "connect_timeout", "target_session_attrs",

@@ -61,7 +61,7 @@ static status add_address(struct router_listen *listen, const char *address, str
             return OK;
     if (listen->count == ROUTER_LISTEN_MAX)
         return error_set_hint(error, "Write * to listen on all.", "has more than %d addresses", ROUTER_LISTEN_MAX);
-    snprintf(listen->addresses[listen->count++], sizeof listen->addresses[0], "%s", address);
+    str_print(listen->addresses[listen->count++], sizeof listen->addresses[0], "%s", address);
     return OK;
 }
 
@@ -88,7 +88,7 @@ static status read_value(struct router_settings *settings, const struct row *row
     uint64_t number;
     if (strlen(given) >= sizeof copy)
         return error_set(error, "is longer than %zu bytes", (row->kind == KIND_TEXT ? row->size : sizeof copy) - 1);
-    snprintf(copy, sizeof copy, "%s", given);
+    STR_SET(copy, "%s", given);
     cut_comment(copy, row->kind);
     char *value = environment_trim(copy);
     if (value[0] == '\0')
@@ -140,7 +140,7 @@ static status read_variable(struct router_settings *settings, const char *variab
     char name[64];
     size_t length = strcspn(variable, "=");
     const char *value = variable + length + (variable[length] == '=');
-    snprintf(name, sizeof name, "%.*s", (int)length, variable);
+    STR_SET(name, "%.*s", (int)length, variable);
     text_clean(name);
     if (environment_is_service_link(name, value))
         return OK;
@@ -185,8 +185,7 @@ status router_settings_read(struct router_settings *ret_settings, char *const *v
             return FAILED;
     for (char *const *at = variables; *at != NULL; at++)
         if (str_starts_with(*at, of_systemd)) /* systemd separates several directories by colons */
-            snprintf(settings.directory, sizeof settings.directory, "%.*s", (int)strcspn(*at + strlen(of_systemd), ":"),
-                     *at + strlen(of_systemd));
+            STR_SET(settings.directory, "%.*s", (int)strcspn(*at + strlen(of_systemd), ":"), *at + strlen(of_systemd));
     for (char *const *at = variables; *at != NULL; at++)
         if (str_starts_with(*at, PREFIX) && read_variable(&settings, *at + strlen(PREFIX), error) != OK)
             return FAILED;

@@ -5,7 +5,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 
 #include "base/file.h"
@@ -230,7 +229,7 @@ bool conf_value_in(const char *text, const char *name, char *ret_value, size_t s
     for (const char *line = text; line != NULL && *line != '\0'; line = str_next_line(line)) {
         if (!read_pair(line, found, sizeof found, value, sizeof value) || strcasecmp(found, name) != 0)
             continue;
-        snprintf(ret_value, size, "%s", value);
+        str_print(ret_value, size, "%s", value);
         has = true;
     }
     return has;

@@ -5,7 +5,6 @@
 #include <ctype.h>
 #include <gnu/libc-version.h>
 #include <locale.h>
-#include <string.h>
 
 #include "base/platform/packages.h"
 #include "base/str.h"
@@ -43,10 +42,10 @@ void join_find_lacks(struct host_lacks *ret_lacks, const char *needs, const char
         bool is_of_settings = need.kind == NEED_FILE || need.kind == NEED_PRELOAD;
         if (!(is_of_settings && has_own_settings) && check_need(&need, bin_directory, &lack) == FAILED &&
             strstr(lacks.missing, lack.text) == NULL)
-            str_append(lacks.missing, sizeof lacks.missing, "%s%s", *lacks.missing != '\0' ? "; " : "", lack.text);
+            STR_ADD(lacks.missing, "%s%s", *lacks.missing != '\0' ? "; " : "", lack.text);
         if (need.kind == NEED_LIBC && isdigit((unsigned char)*need.state) &&
             !str_starts_with(need.state, STR_FORMAT("%s ", gnu_get_libc_version())))
-            snprintf(lacks.other_glibc, sizeof lacks.other_glibc, "%.*s", (int)strcspn(need.state, " "), need.state);
+            STR_SET(lacks.other_glibc, "%.*s", (int)strcspn(need.state, " "), need.state);
     }
     *ret_lacks = lacks;
 }

@@ -1,8 +1,5 @@
 #include "daemon/api/conditions.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "base/period.h"
 #include "base/platform/platform.h"
 #include "base/str.h"
@@ -98,7 +95,7 @@ static void find_failing_tasks(struct conditions *found, const struct view *view
             topology_maintained(view->topology, member->id) == NULL)
             condition_add(found, &TASK_FAILS, member->name, "ttorch upgrade status",
                           "%s cannot do its part of the upgrade; %s", member->name,
-                          str_shorten((char[121]){""}, 121, report->findings[0].text));
+                          str_print((char[121]){""}, 121, "%s", report->findings[0].text));
     }
 }
 
@@ -107,7 +104,7 @@ static void find_missing_way_back(struct conditions *found, const Upgrade *upgra
         return;
     if (upgrade->phase == UPGRADE_KEEPING)
         condition_add(found, &NO_WAY_BACK, "", "ttorch upgrade status", "the way back to PostgreSQL %u is broken; %s",
-                      upgrade->from_major, str_shorten((char[141]){""}, 141, upgrade->reason));
+                      upgrade->from_major, str_print((char[141]){""}, 141, "%s", upgrade->reason));
     else if (upgrade->phase == UPGRADE_RESTARTING || (upgrade->phase == UPGRADE_BUILDING && upgrade->way == WAY_REFILL))
         condition_add(found, &NO_WAY_BACK, "", "ttorch upgrade status --wait",
                       "the way back to PostgreSQL %u is not ready, because all rows are copied again",
@@ -134,7 +131,7 @@ static void find_of_upgrade(struct conditions *found, const struct view *view) {
                                                      : STR_FORMAT("ttorch upgrade %u%s --rehearse", upgrade->to_major,
                                                                 upgrade->in_place ? " --in-place" : ""),
                       "the upgrade to PostgreSQL %u was given up; %s", upgrade->to_major,
-                      str_shorten((char[141]){""}, 141, upgrade->reason));
+                      str_print((char[141]){""}, 141, "%s", upgrade->reason));
     if (upgrade_has_side(upgrade) && upgrade->request.number == 0 &&
         is_older(view, last_ms, UNFINISHED_DAYS * UINT64_C(86400000)))
         condition_add(
@@ -182,7 +179,7 @@ static bool is_released(const struct view *view) { return view->topology->intent
 /* In a released cluster, ttorchd repairs nothing. This replaces the remedies of the conditions from `first` on. */
 static void advise_release(struct conditions *found, const struct view *view, unsigned first) {
     for (unsigned i = first; i < found->count && is_released(view); i++)
-        snprintf(found->list[i].remedy, sizeof found->list[i].remedy, "ttorch release");
+        STR_SET(found->list[i].remedy, "ttorch release");
 }
 
 /* Only such a member matters for commits and for a failover. */
@@ -225,7 +222,7 @@ static void find_no_takeover(struct conditions *found, const struct view *view, 
     bool is_too_small =
         site_count_full_members(view->topology, site_name(primary->site)) < 3; /* by the user's choice */
     if (has_sites)
-        str_append(cure.remedy, sizeof cure.remedy, " --site %s", site_name(primary->site));
+        STR_ADD(cure.remedy, " --site %s", site_name(primary->site));
     for (unsigned i = 0; i < view->topology->members_count && !is_known; i++) {
         const Member *member = &view->topology->members[i];
         is_known = is_local_voter(view, member) && member != primary && !is_able(view, member) &&
@@ -236,7 +233,7 @@ static void find_no_takeover(struct conditions *found, const struct view *view, 
     struct alert *row =
         condition_add(found, &NO_TAKEOVER, "", cure.remedy, "if %s fails, no member takes over", primary->name);
     condition_add_why(row, is_known ? cure.why : forecast->why);
-    snprintf(row->cause, sizeof row->cause, "%s", is_known ? cure.member->name : "");
+    STR_SET(row->cause, "%s", is_known ? cure.member->name : "");
     row->names_host = cure.names_host;
     row->is_quiet = is_too_small || is_expected(view);
 }
@@ -270,10 +267,10 @@ static void find_waiting_commits(struct conditions *found, const struct view *vi
     if (!have_waited && !view_lacks_standby(view))
         return;
     if (view->topology->settings.durability == DURABILITY_QUORUM && !view_lacks_standby(view))
-        snprintf(cure.remedy, sizeof cure.remedy, "check the disks and the network of the standbys that lag");
+        STR_SET(cure.remedy, "check the disks and the network of the standbys that lag");
     bool is_known = cure_any(view, config, &cure);
     if (is_known && view_lacks_standby(view) && member_is_left_behind(cure.member)) /* its host may be lost for good */
-        str_append(cure.remedy, sizeof cure.remedy, "; to write before that: ttorch config set durability=quorum");
+        STR_ADD(cure.remedy, "; to write before that: ttorch config set durability=quorum");
     const char *text = have_waited
                            ? STR_FORMAT("commits on %s have been waiting for standbys for %u s", primary->name,
                                         (unsigned)seen->commits_wait_ms / 1000)
@@ -394,7 +391,7 @@ static void find_silent_sites(struct conditions *found, const struct view *view,
     EACH_MEMBER(site, topology) {
         if (!site_begins_with(topology, site) || !condition_covers_site(view, site))
             continue;
-        str_append(names, sizeof names, "%s%s", first != NULL ? ", " : "", site_name(site->site));
+        STR_ADD(names, "%s%s", first != NULL ? ", " : "", site_name(site->site));
         first = first != NULL ? first : site;
     }
     if (first == NULL)
@@ -402,19 +399,17 @@ static void find_silent_sites(struct conditions *found, const struct view *view,
     bool was_left_behind = first->raft_id == 0 && !member_is_invited(first);
     cure_silence(config, remedy);
     if (was_left_behind)
-        snprintf(remedy, sizeof remedy, "ttorch rejoin # on one host of site %s, once its ttorchd runs",
-                 site_name(first->site));
+        STR_SET(remedy, "ttorch rejoin # on one host of site %s, once its ttorchd runs", site_name(first->site));
     bool is_drilling = view->members[member_place(first->id)].is_independent;
     if (is_drilling)
-        snprintf(remedy, sizeof remedy, "ttorch rejoin # on each member of site %s, to end the drill",
-                 site_name(first->site));
+        STR_SET(remedy, "ttorch rejoin # on each member of site %s, to end the drill", site_name(first->site));
     struct alert *row =
         condition_add(found, &SITE_SILENT, "", remedy, "no member of site %s %s, so new commits have no copy there: %s",
                       names, was_left_behind || is_drilling ? "has rejoined" : "answers",
                       is_drilling       ? "it belongs to an independent copy of the cluster"
                       : was_left_behind ? "the cluster was recovered without it"
                                         : "its hosts or the link are down");
-    snprintf(row->cause, sizeof row->cause, "%s", first->name);
+    STR_SET(row->cause, "%s", first->name);
 }
 
 /* How far a whole site is behind because WAL reaches it late. A slow replay is the matter of each member. */
@@ -497,9 +492,9 @@ static void relieve(const struct view *view, const Member *member, const struct 
                   !successor_has_backlog(view_last_observation(view, other), (char[SIZE_TEXT_MAX]){0});
     bool is_primary = member == view_primary(view);
     if (member->observer || (others > (is_primary ? 1 : 0) && !member_is_remote(view->topology, member)))
-        snprintf(ret_remedy, REMEDY_MAX, "ttorch maintenance %s", member->name);
+        str_print(ret_remedy, REMEDY_MAX, "ttorch maintenance %s", member->name);
     else
-        snprintf(ret_remedy, REMEDY_MAX, is_primary ? "ttorch switchover" : "vmstat 1 5");
+        str_print(ret_remedy, REMEDY_MAX, is_primary ? "ttorch switchover" : "vmstat 1 5");
 }
 
 /* While the primary writes nothing, the data of every standby grows old, however fast its host is. */
@@ -538,9 +533,9 @@ static void find_lag(struct conditions *found, const struct view *view, const Me
         return;
     relieve(view, member, config, remedy);
     if (!seen->streaming || view->topology->follows)
-        snprintf(remedy, sizeof remedy, "ttorch why");
+        STR_SET(remedy, "ttorch why");
     else if (seen->replay_hold != REPLAY_HOLD_NONE)
-        snprintf(remedy, sizeof remedy, "ttorch doctor"); /* the checkup names the session */
+        STR_SET(remedy, "ttorch doctor"); /* the checkup names the session */
     struct alert *row = condition_add(found, &LAG, member->name, cause != NULL ? cause->remedy : remedy,
                                       "%s is %lld s behind the primary", member->name, (long long)lag_ms / 1000);
     condition_add_why(row, cause != NULL ? cause->text : explain_lag(view, member, seen));
@@ -611,11 +606,10 @@ static void find_problems(struct conditions *found, const Member *member, const 
                             .names_host = problem_names_host(problem),
                             .reason_at = (unsigned)(strlen("on , ") + strlen(member->name)),
                             .delay_ms = period_ms(PERIOD_ALERT_START)};
-        snprintf(row.kind, sizeof row.kind, "%s", problem->kind);
-        snprintf(row.member, sizeof row.member, "%s", member->name);
-        snprintf(row.remedy, sizeof row.remedy, "%s", problem->remedy);
-        snprintf(row.text, sizeof row.text, "on %s, %.*s", member->name, (int)(sizeof row.text - 1 - row.reason_at),
-                 problem->text);
+        STR_SET(row.kind, "%s", problem->kind);
+        STR_SET(row.member, "%s", member->name);
+        STR_SET(row.remedy, "%s", problem->remedy);
+        STR_SET(row.text, "on %s, %.*s", member->name, (int)(sizeof row.text - 1 - row.reason_at), problem->text);
         if (STR_IS_ONE_OF(problem->kind, "errors", "logins", "sessions")) /* they come and go around their thresholds */
             row.hold_ms = period_ms(PERIOD_ALERT_REBOOT);
         if (strcmp(problem->kind, "slow_query") != 0)
@@ -714,7 +708,7 @@ const struct conditions *conditions_find(const struct view *view, const struct c
     bool is_known = of_cluster > 0 && cure_any(view, config, &cure);
     for (unsigned i = 0; i < of_cluster && is_known; i++)
         if (strcmp(found.list[i].remedy, cure.remedy) == 0) {
-            snprintf(found.list[i].cause, sizeof found.list[i].cause, "%s", cure.member->name);
+            STR_SET(found.list[i].cause, "%s", cure.member->name);
             found.list[i].names_host = cure.names_host;
         }
     if (view->fresh && topology_has_sites(view->topology)) {

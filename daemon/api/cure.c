@@ -1,7 +1,6 @@
 #include "daemon/api/cure.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/platform/service.h"
 #include "base/str.h"
@@ -15,12 +14,12 @@
 #define HEARSAY_MS 3000 /* so long after its death, a member can still be in the list of another one */
 
 void cure_silence(const struct config *config, char ret_remedy[static REMEDY_MAX]) {
-    snprintf(ret_remedy, REMEDY_MAX, "%.*s", REMEDY_MAX - 1, service_advise("start", config->file).text);
+    str_print(ret_remedy, REMEDY_MAX, "%.*s", REMEDY_MAX - 1, service_advise("start", config->file).text);
 }
 
 __attribute__((format(printf, 3, 4))) static bool fill(struct cure *cure, const char *remedy, const char *format, ...) {
     STR_FORMAT_ARGUMENTS(cure->why, sizeof cure->why, format);
-    snprintf(cure->remedy, sizeof cure->remedy, "%s", remedy);
+    STR_SET(cure->remedy, "%s", remedy);
     cure->names_host = false;
     cure->problem = NULL;
     return true;
@@ -39,7 +38,7 @@ static bool cure_in_pause(const struct view *view, const Member *member, const O
     char remedy[REMEDY_MAX] = "ttorch resume";
     bool is_hung = seen->server == SERVER_HUNG;
     if (view->topology->protocol >= PROTOCOL_OF_GRANTS && (is_hung || seen->server == SERVER_DOWN))
-        snprintf(remedy, sizeof remedy, "ttorch %s %s", is_hung ? "stop" : "start", member->name);
+        STR_SET(remedy, "ttorch %s %s", is_hung ? "stop" : "start", member->name);
     if (seen->hand == HAND_SERVER)
         return fill(cure, remedy, "PostgreSQL on %s was started by hand, so ttorch does not use it", member->name);
     if (is_hung)
@@ -186,15 +185,15 @@ bool cure_member(const struct view *view, const Member *member, const struct con
     const char *instead = has_just_handed_over(view, member) || (is_recloned && can_run_jobs) ? "ttorch status --wait"
                           : !can_run_jobs                                                     ? "ttorch why"
                                                                                               : NULL;
-    snprintf(remedy, sizeof remedy, "ttorch reclone %s", member->name);
+    STR_SET(remedy, "ttorch reclone %s", member->name);
     if (instead != NULL || member == view_primary(view) || member->delay_s != 0) /* a clone would lose its old data */
-        snprintf(remedy, sizeof remedy, "%s", instead != NULL ? instead : "ttorch why");
+        STR_SET(remedy, "%s", instead != NULL ? instead : "ttorch why");
     if (seen->server == SERVER_DOWN || (seen->server == SERVER_STARTING && seen->trouble[0] != '\0')) /* once more */
         return fill(ret_cure, remedy, "PostgreSQL on %s is not running%s%.100s", member->name,
                     seen->trouble[0] != '\0' ? "; " : "", seen->trouble);
-    snprintf(remedy, sizeof remedy, "ttorch restart %s", member->name);
+    STR_SET(remedy, "ttorch restart %s", member->name);
     if (instead != NULL && (seen->server != SERVER_HUNG || !can_run_jobs))
-        snprintf(remedy, sizeof remedy, "%s", instead);
+        STR_SET(remedy, "%s", instead);
     if (seen->server == SERVER_HUNG)
         return fill(ret_cure, remedy, "the PostgreSQL of %s does not answer", member->name);
     if (strcmp(view_state(view, member), "not streaming") == 0 && can_run_jobs)

@@ -1,7 +1,5 @@
 #include "daemon/api/direct_clients.h"
 
-#include <string.h>
-
 #include "base/checksum.h"
 #include "base/str.h"
 #include "net/router_ports.h"

@@ -360,9 +360,7 @@ char *metrics_text(const struct view *view, const struct output *outputs, unsign
     if (seen == NULL)
         seen = &nothing;
     char *text = NULL;
-    FILE *out = STR_STREAM(&text);
-    if (out == NULL)
-        return NULL;
+    FILE *out = STR_STREAM_REQUIRED(&text);
     print_version(out, view);
     print_of_cluster(out, view, seen, now);
     print_of_server(out, view, seen, more);

@@ -2,8 +2,6 @@
 
 #include <errno.h>
 #include <pwd.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -37,17 +35,17 @@ static void find_remedy(const struct output *output, char ret_remedy[REMEDY_MAX]
     const char *owner = user != NULL ? user->pw_name : "postgres", *end = strrchr(output->where, '/');
     int length = output->where[0] == '/' && end != NULL && end - output->where < 110 ? (int)(end - output->where) : 0;
     char directory[112];
-    snprintf(directory, sizeof directory, "%.*s", length, output->where);
+    STR_SET(directory, "%.*s", length, output->where);
     int obstacle = length > 0 && access(directory, W_OK | X_OK) != 0 ? errno : 0;
     if (obstacle == ENOENT)
-        snprintf(ret_remedy, REMEDY_MAX, "install -d -o %.32s %s", owner, SHELL_WORD(directory));
+        str_print(ret_remedy, REMEDY_MAX, "install -d -o %.32s %s", owner, SHELL_WORD(directory));
     else if (obstacle == EACCES)
-        snprintf(ret_remedy, REMEDY_MAX, "chown %.32s %s", owner, SHELL_WORD(directory));
+        str_print(ret_remedy, REMEDY_MAX, "chown %.32s %s", owner, SHELL_WORD(directory));
     else if (length > 0)
-        snprintf(ret_remedy, REMEDY_MAX, "make %s writable, with free space", directory);
+        str_print(ret_remedy, REMEDY_MAX, "make %s writable, with free space", directory);
     else
-        snprintf(ret_remedy, REMEDY_MAX, "correct %.60s, or what it names; ttorchd tries again by itself",
-                 output->name);
+        str_print(ret_remedy, REMEDY_MAX, "correct %.60s, or what it names; ttorchd tries again by itself",
+                  output->name);
 }
 
 static void find_failed(struct problems *problems, const struct output *output) {
@@ -55,7 +53,7 @@ static void find_failed(struct problems *problems, const struct output *output) 
     if (output->trouble[0] == '\0' || strstr(output->name, "certificate") != NULL)
         return;
     if (str_starts_with(output->name, "alerts."))
-        snprintf(remedy, sizeof remedy, "correct %.30s or its receiver, then run: ttorch alert --test", output->name);
+        STR_SET(remedy, "correct %.30s or its receiver, then run: ttorch alert --test", output->name);
     else
         find_remedy(output, remedy);
     problem_add(problems, "publishing", PROBLEM_WARNING, remedy, "%s: %.150s", output->name, output->trouble);
@@ -67,16 +65,16 @@ static void find_failed(struct problems *problems, const struct output *output) 
 static void find_mount(const char *path, char *ret_mount, size_t size) {
     struct stat here, above;
     char parent[PATH_MAX_LENGTH + 1];
-    snprintf(ret_mount, size, "%s", path);
+    str_print(ret_mount, size, "%s", path);
     while (strlen(ret_mount) > 1 && stat(ret_mount, &here) == 0) {
-        snprintf(parent, sizeof parent, "%s", ret_mount);
+        STR_SET(parent, "%s", ret_mount);
         char *end = strrchr(parent, '/');
         if (end == NULL)
             return;
         end[end == parent] = '\0';
         if (stat(parent, &above) != 0 || above.st_dev != here.st_dev)
             return;
-        snprintf(ret_mount, size, "%s", parent);
+        str_print(ret_mount, size, "%s", parent);
     }
 }
 
@@ -87,9 +85,9 @@ static void find_full_disk(struct problems *problems, const struct reports_input
     if (room->size == 0 || (room->left >= room->size / 100 * DISK_WARNING_PERCENT && !fills))
         return;
     find_mount(room->path, mount, sizeof mount);
-    snprintf(remedy, sizeof remedy, "du -axh --exclude=pg_wal %.110s | sort -h | tail", mount);
+    STR_SET(remedy, "du -axh --exclude=pg_wal %.110s | sort -h | tail", mount);
     if (room->remedy[0] != '\0')
-        snprintf(remedy, sizeof remedy, "%s", room->remedy);
+        STR_SET(remedy, "%s", room->remedy);
     const char *cause =
         room->taker[0] != '\0' ? room->taker : "remove other files than PostgreSQL's, or enlarge the disk";
     if (room->left < room->size / 100 * DISK_WARNING_PERCENT)

@@ -1,8 +1,8 @@
 #include "daemon/api/source.h"
 
 #include <stdio.h>
-#include <string.h>
 
+#include "base/str.h"
 #include "daemon/publish/json.h"
 #include "model/follow/source.h"
 #include "model/operations/progress.h"
@@ -60,13 +60,13 @@ const char *following_text(const struct view *view, char *buffer, size_t size) {
         streaming += view_is_streaming(view, &view->topology->members[i]);
     }
     if (source->step == SOURCE_LEFT)
-        snprintf(buffer, size, "the cluster is about to take over from %s", source->hosts);
+        str_print(buffer, size, "the cluster is about to take over from %s", source->hosts);
     else if (source->step == SOURCE_GIVEN_UP)
-        snprintf(buffer, size, "the cluster has stopped following %s; its slots there %s", source->hosts,
-                 slots_are_removed(view) ? "are removed" : "may still keep WAL");
+        str_print(buffer, size, "the cluster has stopped following %s; its slots there %s", source->hosts,
+                  slots_are_removed(view) ? "are removed" : "may still keep WAL");
     else
-        snprintf(buffer, size, "the cluster follows %s, and takes no writes; members that stream from it: %u of %u",
-                 source->hosts, streaming, all);
+        str_print(buffer, size, "the cluster follows %s, and takes no writes; members that stream from it: %u of %u",
+                  source->hosts, streaming, all);
     return buffer;
 }
 

@@ -77,7 +77,7 @@ static status read_roles(struct official *official, const struct config *config,
                               "POSTGRES_USER: \"%s\" is the replication role of the standbys",
                               config->replication.user);
     if (official->database[0] == '\0')
-        snprintf(official->database, sizeof official->database, "%s", config->postgresql.superuser);
+        STR_SET(official->database, "%s", config->postgresql.superuser);
     return OK;
 }
 
@@ -87,8 +87,7 @@ static status read_access(struct official *official, bool needs_password, struct
     if (error->text[0] != '\0' || container_read_official("POSTGRES_PASSWORD", official->password, error) != OK ||
         container_read_official("POSTGRES_HOST_AUTH_METHOD", method, error) != OK)
         return FAILED;
-    snprintf(official->hba_line, sizeof official->hba_line, HBA_OPEN_START "%s",
-             method[0] != '\0' ? method : "scram-sha-256");
+    STR_SET(official->hba_line, HBA_OPEN_START "%s", method[0] != '\0' ? method : "scram-sha-256");
     official->trusts = strcmp(method, "trust") == 0;
     /* The official image trusts every user of the socket, which other containers can share. */
     bool takes_passwords = STR_IS_ONE_OF(method, "", "scram-sha-256", "md5", "password");

@@ -7,7 +7,6 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -58,9 +57,9 @@ static size_t print_lines(not_used void *user, not_used const char *path, const 
         int left_ms = (int)msec_between(time_now(), deadline);
         if (left_ms == 0 || poll(&(struct pollfd){.fd = STDOUT_FILENO, .events = POLLOUT}, 1, left_ms) <= 0)
             break;
-        str_shorten(line, sizeof line - 1, STR_FORMAT("%.*s", (int)(end - at), at));
+        str_print(line, sizeof line - 1, "%s", STR_FORMAT("%.*s", (int)(end - at), at));
         redact_text(line);
-        str_append(line, sizeof line, "\n");
+        STR_ADD(line, "\n");
         (void)!write(STDOUT_FILENO, line, strlen(line));
     }
     return (size_t)(at - text);

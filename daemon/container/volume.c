@@ -176,7 +176,7 @@ static bool is_own_data(const struct config *config) {
 
 /* Finds the mount point that has `directory`. False: it is in the container's own file system. */
 static bool find_volume(const char *directory, char ret_volume[static PATH_MAX]) {
-    snprintf(ret_volume, PATH_MAX, "%s", directory);
+    str_print(ret_volume, PATH_MAX, "%s", directory);
     for (char *slash; (slash = strrchr(ret_volume, '/')) != NULL; *slash = '\0')
         if (mounted_is_point(MOUNTED_TABLE, ret_volume))
             return true;

@@ -1,15 +1,11 @@
 #include "daemon/publish/routing.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "base/names.h"
+#include "base/str.h"
 #include "config/client_tls.h"
 #include "model/authority.h"
 #include "model/jobs.h"
 #include "model/sites.h"
-
-#define COPY_TEXT(field, text) snprintf(field, sizeof(field), "%s", text)
 
 /* In a pause, the epoch of a stopped primary stays open, and whatever listens on its port was started by hand. */
 static bool is_out_of_service(const struct view *view, const Observation *seen) {
@@ -21,12 +17,12 @@ static bool add_server(Routes *routes, const struct view *view, const Member *me
     RouteServer *server = &routes->servers[routes->servers_count++];
     const Observation *seen = view_observation(view, member->id);
     const char *address = view->members[member_place(member->id)].address;
-    COPY_TEXT(server->name, member->name);
-    COPY_TEXT(server->host, member->postgres_host);
-    COPY_TEXT(server->site, topology_has_sites(view->topology) ? site_name(member->site) : "");
+    STR_SET(server->name, "%s", member->name);
+    STR_SET(server->host, "%s", member->postgres_host);
+    STR_SET(server->site, "%s", topology_has_sites(view->topology) ? site_name(member->site) : "");
     server->port = member->postgres_port;
     if (address[0] != '\0' && host_is_numeric(address))
-        COPY_TEXT(server->address, address);
+        STR_SET(server->address, "%s", address);
     server->reads = view_check_reader(view, member, NULL) == OK;
     /* A primary that was started hidden rejects clients until a moment after its epoch has opened. */
     server->drains = seen != NULL && (seen->draining || seen->hidden || is_out_of_service(view, seen));
@@ -59,8 +55,8 @@ static void add_sources(Routes *routes, const Topology *topology) {
         if (!member_is_full(member) || peer == NULL || peer->peer_port == 0)
             continue;
         RouteSource *source = &routes->sources[routes->sources_count++];
-        COPY_TEXT(source->name, member->name);
-        COPY_TEXT(source->host, peer->peer_host);
+        STR_SET(source->name, "%s", member->name);
+        STR_SET(source->host, "%s", peer->peer_host);
         source->port = peer->peer_port;
     }
 }
@@ -83,8 +79,8 @@ void routing_make(const struct view *view, const struct config *config, Routes *
     routes->cluster_id = topology->cluster_id;
     routes->replaced_cluster_id = view_replaced_cluster(view);
     routes->line = view->side.line;
-    COPY_TEXT(routes->cluster_name, topology->cluster_name);
-    COPY_TEXT(routes->member, view->name);
+    STR_SET(routes->cluster_name, "%s", topology->cluster_name);
+    STR_SET(routes->member, "%s", view->name);
     routes->fresh = view->fresh;
     routes->isolated = view_is_isolated(view);
     routes->epoch = topology->epoch;
@@ -92,15 +88,15 @@ void routing_make(const struct view *view, const struct config *config, Routes *
     routes->sealed = topology->sealed;
     routes->whole_since = find_whole_since(topology);
     routes->read_primary = !view->reading.waits;
-    COPY_TEXT(routes->database, config->publish.database);
-    COPY_TEXT(routes->user, config->publish.user);
-    COPY_TEXT(routes->options, config->publish.options);
+    STR_SET(routes->database, "%s", config->publish.database);
+    STR_SET(routes->user, "%s", config->publish.user);
+    STR_SET(routes->options, "%s", config->publish.options);
     client_options_move_root(routes->options, config->tls.root_file, CLUSTER_ROOT);
     authority_list_roots(&view->history->authority, routes->roots);
-    COPY_TEXT(routes->router_host, config->publish.router_host);
-    COPY_TEXT(routes->env_primary, config->publish.env_primary);
-    COPY_TEXT(routes->env_replica, config->publish.env_replica);
-    COPY_TEXT(routes->env_pool, config->publish.env_pool);
+    STR_SET(routes->router_host, "%s", config->publish.router_host);
+    STR_SET(routes->env_primary, "%s", config->publish.env_primary);
+    STR_SET(routes->env_replica, "%s", config->publish.env_replica);
+    STR_SET(routes->env_pool, "%s", config->publish.env_pool);
     add_servers(routes, view);
     add_sources(routes, topology);
 }

@@ -1,8 +1,6 @@
 #include "daemon/sites/survivors.h"
 
 #include <pthread.h>
-#include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -100,7 +98,7 @@ static bool wal_reader_get(const char *data_directory, const struct facts *facts
     pthread_mutex_lock(&reader.lock);
     if (!reader.is_running && (!reader.has_result || differ(signs, reader.signs)) &&
         time_now() >= reader.began_at + READ_EVERY) {
-        snprintf(reader.directory, sizeof reader.directory, "%s", data_directory);
+        STR_SET(reader.directory, "%s", data_directory);
         reader.given_timeline = facts->given_timeline;
         reader.signs = signs;
         reader.began_at = time_now();
@@ -160,7 +158,7 @@ void survivors_open(struct daemon *daemon) {
         log_warning("ignoring the stored site: %s", error.text);
     survivors.has_sites = text != NULL;
     if (text != NULL)
-        snprintf(survivors.site, sizeof survivors.site, "%.*s", (int)strcspn(text, "\n"), text);
+        STR_SET(survivors.site, "%.*s", (int)strcspn(text, "\n"), text);
 }
 
 /* ---- this member's report ---- */
@@ -214,10 +212,10 @@ static void give_way_to_others(const struct daemon *daemon, Survivor *report) {
     for (unsigned i = 0; i < survivors.heard_count && report->reason[0] == '\0'; i++) {
         const struct heard *heard = find_report(daemon, i);
         if (heard != NULL && position_compare(known_end(&heard->report), report->fork) > 0)
-            snprintf(report->reason, sizeof report->reason,
-                     "it ran outside of ttorch, and may lack commits that %s has (to choose it anyway, stop ttorchd on "
-                     "%s)",
-                     heard->name, heard->name);
+            STR_SET(report->reason,
+                    "it ran outside of ttorch, and may lack commits that %s has (to choose it anyway, stop ttorchd on "
+                    "%s)",
+                    heard->name, heard->name);
     }
 }
 
@@ -255,7 +253,7 @@ static void make_report(struct daemon *daemon, struct consensus_status *ret_cons
         ret_report->is_reading = true; /* an ordinary start finds a majority before that */
     } else {
         ret_report->heard = unreplicated_heard(core);
-        snprintf(ret_report->reason, sizeof ret_report->reason, "%s", find_obstacle(daemon, ret_consensus));
+        STR_SET(ret_report->reason, "%s", find_obstacle(daemon, ret_consensus));
         add_wal(daemon, ret_report);
     }
 }
@@ -293,7 +291,7 @@ void survivors_hear(struct daemon *daemon, const char *from, const Survivor *rep
         survivors.heard[survivors.heard_count++].at = 0;
     struct heard *heard = &survivors.heard[peer->index];
     *heard = (struct heard){.at = time_now(), .report = *report};
-    snprintf(heard->name, sizeof heard->name, "%s", from);
+    STR_SET(heard->name, "%s", from);
     if (!report->has_majority)
         survivors.asked_at = heard->at;
 }
@@ -308,7 +306,7 @@ const struct recovery *survivors_plan(struct daemon *daemon) {
     if (!survivors.has_sites && !is_observer && !(follows && consensus.stranded))
         return NULL;
     make_report(daemon, &consensus, &self->report);
-    snprintf(self->name, sizeof self->name, "%s", daemon->config->member);
+    STR_SET(self->name, "%s", daemon->config->member);
     self->is_observer = is_observer;
     recovery.cluster_id = consensus.cluster_id;
     recovery.has_rival = consensus.has_rival;
@@ -326,11 +324,11 @@ const struct recovery *survivors_plan(struct daemon *daemon) {
     recovery_plan(&recovery);
     if (consensus.is_refused && !is_observer) {
         recovery.state = RECOVERY_REFUSED;
-        snprintf(recovery.refusal, sizeof recovery.refusal, "%s", consensus.waiting);
+        STR_SET(recovery.refusal, "%s", consensus.waiting);
     }
     if (follows && !self->report.has_majority) {
         recovery.state = RECOVERY_REFUSED;
-        snprintf(recovery.refusal, sizeof recovery.refusal, SOURCE_NO_RECOVERY_WORDS);
+        STR_SET(recovery.refusal, SOURCE_NO_RECOVERY_WORDS);
     }
     return &recovery;
 }
@@ -388,7 +386,7 @@ status survivors_order(struct daemon *daemon, const struct api_request *request,
     for (const struct recovery_member *member = plan->members; member < plan->members + plan->count; member++)
         if (member->part == RECOVERY_REJOINS)
             memcpy(order->names[order->names_count++], member->name, sizeof member->name);
-    snprintf(order->reason, sizeof order->reason, "%s", request->by);
+    STR_SET(order->reason, "%s", request->by);
     send_message(daemon, primary->name, &message);
     return OK;
 }

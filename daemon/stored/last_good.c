@@ -1,8 +1,6 @@
 #include "daemon/stored/last_good.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "base/file.h"
@@ -93,7 +91,7 @@ static status load_from(struct config *ret_config, const char *state_directory, 
     const char *path = STR_FORMAT("%s/" DIRECTORY "/settings.yaml", state_directory);
     if (!is_for_it || config_load(ret_config, path, ignore, NULL) != OK)
         return FAILED;
-    snprintf(ret_config->file, sizeof ret_config->file, "%s", file);
+    STR_SET(ret_config->file, "%s", file);
     return OK;
 }
 
@@ -108,9 +106,8 @@ status last_good_load(struct config *ret_config, const char *file) {
 }
 
 void last_good_problem(struct problems *problems, const char *file) {
-    char remedy[PATH_MAX_LENGTH];
-    snprintf(remedy, sizeof remedy,
-             "find the mistake with \"ttorchd --check --config %s\", correct it, and reload ttorchd", file);
+    const char *remedy =
+        STR_FORMAT("find the mistake with \"ttorchd --check --config %s\", correct it, and reload ttorchd", file);
     problem_add(problems, "settings_file", PROBLEM_CRITICAL, remedy,
                 "%.100s, or a file that it names, is invalid: ttorchd uses the last valid version", file);
 }

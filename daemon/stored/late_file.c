@@ -1,12 +1,11 @@
 #include "daemon/stored/late_file.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/str.h"
 
 struct late_text {
     char path[PATH_MAX_LENGTH + 16];
@@ -45,8 +44,8 @@ bool late_file_write(struct late_file *file, const char *path, const char *text)
         file->writer = (struct background)BACKGROUND(write_text, file);
     size_t size = (text != NULL ? strlen(text) : 0) + 1;
     struct late_text *late = memory_zeroed(sizeof *late + size);
-    snprintf(late->path, sizeof late->path, "%s", path);
-    snprintf(late->text, size, "%s", text != NULL ? text : "");
+    STR_SET(late->path, "%s", path);
+    str_print(late->text, size, "%s", text != NULL ? text : "");
     late->removes = text == NULL;
     return background_submit(&file->writer, late);
 }

@@ -1,10 +1,10 @@
 #include "base/amount.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
+
+#include "base/str.h"
 
 #define DIGITS_MAX   40
 #define POWER_MAX    1000
@@ -82,7 +82,7 @@ static const struct unit *find_unit(const struct unit *units, const char *name, 
     char wanted[16];
     if (length == 0 || length + 3 > sizeof wanted)
         return NULL;
-    snprintf(wanted, sizeof wanted, " %.*s ", (int)length, name);
+    STR_SET(wanted, " %.*s ", (int)length, name);
     for (; units->name != NULL; units++)
         if ((strlen(units->name) == length && strncmp(units->name, name, length) == 0) ||
             (units->others != NULL && strcasestr(units->others, wanted) != NULL))
@@ -107,7 +107,7 @@ static const struct unit seconds = {"s", 1000, NULL}, ones = {"", 1, NULL};
 /* Reads one number with its unit, and returns what follows; NULL if that is none. */
 static const char *read_part(const char *text, const struct unit *units, bool is_only, enum amount *result,
                              uint64_t *sum) {
-    char digits[DIGITS_MAX + 1];
+    char digits[DIGITS_MAX + 1] = "";
     long point;
     uint64_t number;
     if (!isdigit((unsigned char)text[*text == '.']))

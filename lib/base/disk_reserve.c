@@ -52,11 +52,11 @@ uint64_t disk_reserve_spend(const char *path, uint64_t free_bytes, uint64_t kept
 }
 
 void disk_reserve_offer(const char *daemon_directory, const char *data_directory) {
-    snprintf(offered[0], PATH_MAX, "%s" RESERVE_OF_DAEMON, daemon_directory);
+    str_print(offered[0], PATH_MAX, "%s" RESERVE_OF_DAEMON, daemon_directory);
     if (*data_directory == '\0')
         return;
-    snprintf(offered[1], PATH_MAX, "%s" RESERVE_OF_DATA, data_directory);
-    snprintf(offered[2], PATH_MAX, "%s" RESERVE_OF_WAL, data_directory);
+    str_print(offered[1], PATH_MAX, "%s" RESERVE_OF_DATA, data_directory);
+    str_print(offered[2], PATH_MAX, "%s" RESERVE_OF_WAL, data_directory);
 }
 
 bool disk_reserve_rescue(const char *path, uint64_t bytes) {

@@ -22,7 +22,7 @@ static bool find_qgroup(const char *path, char ret_directory[static QGROUP_PATH_
         return false;
     bool is_found = ioctl(fd, BTRFS_IOC_FS_INFO, &disk) == 0 && ioctl(fd, BTRFS_IOC_INO_LOOKUP, &subvolume) == 0;
     close(fd);
-    snprintf(ret_directory, QGROUP_PATH_MAX, "/sys/fs/btrfs/");
+    str_print(ret_directory, QGROUP_PATH_MAX, "/sys/fs/btrfs/");
     for (unsigned i = 0; i < BTRFS_FSID_SIZE; i++)
         str_append(ret_directory, QGROUP_PATH_MAX, "%s%02x", i >= 4 && i <= 10 && i % 2 == 0 ? "-" : "", disk.fsid[i]);
     str_append(ret_directory, QGROUP_PATH_MAX, "/qgroups/0_%llu", (unsigned long long)subvolume.treeid);

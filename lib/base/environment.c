@@ -1,9 +1,7 @@
 #include "base/environment.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/str.h"
 
@@ -77,7 +75,7 @@ void environment_clean(void) {
     }
     unsetenv("LANGUAGE"); /* it overrules LC_ALL=C.UTF-8, and ttorch reads the English answers of other programs */
     for (char **at = environ; at != NULL && *at != NULL;) {
-        snprintf(name, sizeof name, "%.*s", (int)strcspn(*at, "="), *at);
+        STR_SET(name, "%.*s", (int)strcspn(*at, "="), *at);
         if (is_of_libpq(name))
             unsetenv(name); /* moves those behind it up */
         else

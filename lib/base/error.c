@@ -5,7 +5,7 @@
 
 #include "base/str.h"
 
-status error_set(struct error *error, const char *format, ...) {
+status(error_set)(struct error *error, const char *format, ...) {
     if (error == NULL)
         return FAILED;
     STR_FORMAT_ARGUMENTS(error->text, sizeof error->text, format);
@@ -14,14 +14,14 @@ status error_set(struct error *error, const char *format, ...) {
     return FAILED;
 }
 
-status error_hint(struct error *error, const char *format, ...) {
+status(error_hint)(struct error *error, const char *format, ...) {
     if (error == NULL)
         return FAILED;
     STR_FORMAT_ARGUMENTS(error->hint, sizeof error->hint, format);
     return FAILED;
 }
 
-status error_prefix(struct error *error, const char *format, ...) {
+status(error_prefix)(struct error *error, const char *format, ...) {
     if (error == NULL)
         return FAILED;
     struct error before = *error;

@@ -33,3 +33,9 @@ status error_prefix(struct error *error, const char *format, ...) __attribute__(
 status error_hint(struct error *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Calls error_set with the format and its arguments, and then adds `hint`, which is plain text. */
 #define error_set_hint(error, hint, ...) (error_set(error, __VA_ARGS__), error_hint(error, "%s", hint))
+
+#ifdef __clang_analyzer__ /* it sees one file, and so not what these return */
+#define error_set(...)    (error_set(__VA_ARGS__), FAILED)
+#define error_prefix(...) (error_prefix(__VA_ARGS__), FAILED)
+#define error_hint(...)   (error_hint(__VA_ARGS__), FAILED)
+#endif

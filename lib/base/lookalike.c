@@ -1,6 +1,5 @@
 #include "base/lookalike.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/controls.h"
@@ -83,9 +82,9 @@ bool lookalike_explain(const char *text, size_t length, unsigned first_line, uns
         size_t bytes = end != NULL ? (size_t)(end - text) - at : length - at;
         struct lookalike found;
         if (number >= first_line && lookalike_find(text + at, meaning_end(text + at, bytes), &found)) {
-            snprintf(ret_hint, size, "Line %u has %s (U+%04X) in column %u: %s%s.", number, found.name, found.code,
-                     column_of(text + at, found.at), found.cure != NULL ? "replace it with " : "remove it",
-                     found.cure != NULL ? found.cure : "");
+            str_print(ret_hint, size, "Line %u has %s (U+%04X) in column %u: %s%s.", number, found.name, found.code,
+                      column_of(text + at, found.at), found.cure != NULL ? "replace it with " : "remove it",
+                      found.cure != NULL ? found.cure : "");
             return true;
         }
         at += bytes + 1;

@@ -3,7 +3,8 @@
 #include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
+
+#include "base/str.h"
 
 /* Finds a mount point below `directory`, or else exactly there. */
 static bool find_mount(const char *table, const char *directory, bool is_below, const char *except, char *ret_mount) {
@@ -17,7 +18,7 @@ static bool find_mount(const char *table, const char *directory, bool is_below, 
     while (!is_found && getmntent_r(mounts, &entry, line, sizeof line) != NULL) {
         is_found = strncmp(entry.mnt_dir, real, length) == 0 && entry.mnt_dir[length] == (is_below ? '/' : '\0') &&
                    (except == NULL || strcmp(entry.mnt_dir + length + 1, except) != 0);
-        snprintf(ret_mount, PATH_MAX, "%s", entry.mnt_dir);
+        str_print(ret_mount, PATH_MAX, "%s", entry.mnt_dir);
     }
     endmntent(mounts);
     return is_found;

@@ -3,9 +3,10 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "base/str.h"
 
 void path_format(char *ret_path, size_t size, const char *format, ...) {
     va_list arguments;
@@ -13,7 +14,7 @@ void path_format(char *ret_path, size_t size, const char *format, ...) {
     int length = vsnprintf(ret_path, size, format, arguments);
     va_end(arguments);
     if (length < 0 || (size_t)length >= size)
-        snprintf(ret_path, size, "%s", PATH_TOO_LONG);
+        str_print(ret_path, size, "%s", PATH_TOO_LONG);
 }
 
 bool path_is_same(const char *one, const char *other) {

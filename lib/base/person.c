@@ -3,10 +3,10 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/str.h"
 
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.@\\"
 
@@ -34,7 +34,7 @@ void person_forget(void) {
 
 struct person person_read(const char *claimed) {
     struct person person;
-    snprintf(person.name, sizeof person.name, "%s", claimed != NULL ? claimed : "");
+    STR_SET(person.name, "%s", claimed != NULL ? claimed : "");
     for (char *at = person.name; *(at += strspn(at, NAME_BYTES)) != '\0'; at++)
         *at = '?';
     return person;

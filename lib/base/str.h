@@ -7,51 +7,50 @@
 
 #include "base/panic.h"
 
-/* In a function whose parameters end with `format, ...`: prints these into `buffer`. Cuts off what does not fit. */
-#define STR_FORMAT_ARGUMENTS(buffer, size, format)  \
-    do {                                            \
-        va_list arguments;                          \
-        va_start(arguments, format);                \
-        vsnprintf(buffer, size, format, arguments); \
-        va_end(arguments);                          \
-    } while (0)
+/* Formats a text behind the first `used` bytes of `buffer`, which has `size` bytes. If the text does not fit, it fills
+ * the buffer and ends with dots, so that nobody takes a part of a name for the whole. Use the functions below. */
+__attribute__((format(printf, 4, 0))) static inline void str_print_at(char *buffer, size_t size, size_t used,
+                                                                      const char *format, va_list arguments) {
+    if ((size_t)vsnprintf(buffer + used, size - used, format, arguments) < size - used || size < sizeof "...")
+        return;
+    size_t kept = size - sizeof "...";
+    while (kept > 0 && (buffer[kept] & 0xC0) == 0x80) /* inside a character of UTF-8 */
+        kept--;
+    memset(buffer + kept, '.', size - 1 - kept);
+}
 
-/* Adds to the text in `buffer`, which has `size` bytes. Cuts off what does not fit. Returns `buffer`. */
-__attribute__((format(printf, 3, 4))) static inline char *str_append(char *buffer, size_t size, const char *format,
-                                                                     ...) {
-    size_t used = strlen(buffer);
-    STR_FORMAT_ARGUMENTS(buffer + used, size - used, format);
+/* In a function whose parameters end with `format, ...`: prints these into `buffer`, behind `used` bytes. */
+#define STR_PRINT_ARGUMENTS(buffer, size, used, format)      \
+    do {                                                     \
+        va_list arguments;                                   \
+        va_start(arguments, format);                         \
+        str_print_at(buffer, size, used, format, arguments); \
+        va_end(arguments);                                   \
+    } while (0)
+#define STR_FORMAT_ARGUMENTS(buffer, size, format) STR_PRINT_ARGUMENTS(buffer, size, 0, format)
+
+/* These replace the text in `buffer`, or add to it. They return `buffer`. */
+__attribute__((format(printf, 3, 4))) static inline char *str_print(char *buffer, size_t size, const char *format,
+                                                                    ...) {
+    STR_FORMAT_ARGUMENTS(buffer, size, format);
     return buffer;
 }
+__attribute__((format(printf, 3, 4))) static inline char *str_append(char *buffer, size_t size, const char *format,
+                                                                     ...) {
+    STR_PRINT_ARGUMENTS(buffer, size, strlen(buffer), format);
+    return buffer;
+}
+#define STR_SET(array, ...) str_print(STR_ARRAY(array), __VA_ARGS__)
+#define STR_ADD(array, ...) str_append(STR_ARRAY(array), __VA_ARGS__)
+/* Gives an array and its size. With a pointer, the compiler reports an array of a negative size. */
+#define STR_ARRAY(array) \
+    array, sizeof(char[__builtin_types_compatible_p(typeof(array), char *) ? -1 : (long)sizeof(array)])
 
 /* More than PATH_MAX, so that the kernel refuses a path that was cut, and does not take it for another file. */
 #define STR_FORMAT_SIZE 4104
 
-/* Use STR_FORMAT. */
-__attribute__((format(printf, 2, 3))) static inline char *str_format(char *buffer, const char *format, ...) {
-    va_list arguments;
-    va_start(arguments, format);
-    int length = vsnprintf(buffer, STR_FORMAT_SIZE, format, arguments);
-    va_end(arguments);
-    if (length >= STR_FORMAT_SIZE)
-        memcpy(buffer + STR_FORMAT_SIZE - sizeof "...", "...", sizeof "...");
-    return buffer;
-}
-
-/* Formats a path or a message, but no SQL. The text is valid until the end of the enclosing block. If it is too long,
- * it ends with "...", and as a path it fails with ENAMETOOLONG. */
-#define STR_FORMAT(...) str_format((char[STR_FORMAT_SIZE]){""}, __VA_ARGS__)
-
-/* Copies `text` into `buffer`, which has `size` bytes, at least 4. If it does not fit, the copy ends with "...", so
- * that nobody takes a part of a name for the whole. Returns `buffer`. */
-static inline char *str_shorten(char *buffer, size_t size, const char *text) {
-    size_t length = strlen(text) < size ? strlen(text) : size - sizeof "...";
-    while (length > 0 && (text[length] & 0xC0) == 0x80) /* inside a character of UTF-8 */
-        length--;
-    memcpy(buffer, text, length);
-    buffer[length] = '\0';
-    return text[length] != '\0' ? str_append(buffer, size, "...") : buffer;
-}
+/* Formats a path or a message, but no SQL. The text is valid until the end of the enclosing block. */
+#define STR_FORMAT(...) str_print((char[STR_FORMAT_SIZE]){""}, STR_FORMAT_SIZE, __VA_ARGS__)
 
 /* Returns the start of the line after the one that `at` is in, or the end of the text. */
 static inline const char *str_next_line(const char *at) {
@@ -81,9 +80,8 @@ static inline const char *str_skip_mark(const char *text) {
 }
 
 /* Opens a stream that writes a text of any length. Close it before the enclosing block ends; `*ret_text` then has the
- * text, to be freed. Without memory, STR_STREAM returns NULL and STR_STREAM_REQUIRED aborts. */
-#define STR_STREAM(ret_text)          open_memstream(ret_text, &(size_t){0})
-#define STR_STREAM_REQUIRED(ret_text) str_require_stream(STR_STREAM(ret_text))
+ * text, to be freed. */
+#define STR_STREAM_REQUIRED(ret_text) str_require_stream(open_memstream(ret_text, &(size_t){0}))
 static inline FILE *str_require_stream(FILE *stream) {
     require(stream != NULL);
     return stream;

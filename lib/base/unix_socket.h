@@ -17,5 +17,5 @@ static inline bool unix_socket_address(const char *directory, unsigned port, str
 /* If groups can use ttorchd's socket, any user can fill its backlog. So root and ttorchd's user then have a second
  * socket, whose name is no longer: ttorchd.root beside ttorchd.sock. */
 static inline void unix_socket_of_admins(const char *common, char *ret_path, size_t size) {
-    snprintf(ret_path, size, "%.*s.root", (int)strlen(common) - (str_ends_with(common, ".sock") ? 5 : 0), common);
+    str_print(ret_path, size, "%.*s.root", (int)strlen(common) - (str_ends_with(common, ".sock") ? 5 : 0), common);
 }

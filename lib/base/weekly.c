@@ -42,7 +42,7 @@ status weekly_parse(const char *text, struct weekly *ret_weekly, struct error *e
     if (time_zone_load(zone, &weekly.zone, error) != OK)
         return FAILED;
     weekly.text[0] = '\0';
-    str_append(weekly.text, sizeof weekly.text, "%.3s %s-%s %s", day, from, to, zone);
+    STR_ADD(weekly.text, "%.3s %s-%s %s", day, from, to, zone);
     weekly.begins_s = weekday * DAY_S + from_s;
     weekly.ends_s = weekday * DAY_S + to_s + (to_s < from_s ? DAY_S : 0);
     *ret_weekly = weekly;

@@ -32,7 +32,7 @@ static void take_authorities(CURL *curl) {
 static CURLcode alert_task_perform(struct alert_task *task) {
     CURLcode code = libcurl.easy_perform(task->curl);
     if (task->why[0] == '\0')
-        snprintf(task->why, sizeof task->why, "%s", libcurl.easy_strerror(code));
+        STR_SET(task->why, "%s", libcurl.easy_strerror(code));
     return code;
 }
 
@@ -125,9 +125,9 @@ static int read_dialogue(not_used CURL *curl, curl_infotype type, const char *by
     text_clean(line);
     if (type == CURLINFO_HEADER_OUT) {
         bool has_address = str_starts_with(line, "MAIL FROM:") || str_starts_with(line, "RCPT TO:");
-        str_shorten(dialogue->address, sizeof dialogue->address, has_address ? line + strlen("MAIL ") : "");
+        STR_SET(dialogue->address, "%s", has_address ? line + strlen("MAIL ") : "");
     } else if ((line[0] == '4' || line[0] == '5') && !dialogue->is_continued) {
-        str_shorten(dialogue->refusal, sizeof dialogue->refusal, line);
+        STR_SET(dialogue->refusal, "%s", line);
         memcpy(dialogue->refused_address, dialogue->address, sizeof dialogue->address);
         dialogue->can_retry |= line[0] == '4';
     }

@@ -1,7 +1,6 @@
 #include "client/cluster_status.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/memory.h"
 #include "base/str.h"

@@ -1,12 +1,11 @@
 #include "client/config_core.h"
 
-#include <stdio.h>
-#include <string.h>
 #include <strings.h>
 
 #include "base/amount.h"
 #include "base/limits.h"
 #include "base/panic.h"
+#include "base/str.h"
 #include "client/text.h"
 
 #define LEASE_MS_MIN 500 /* as config/settings.c has it */
@@ -38,8 +37,7 @@ static const char *amount_text(uint64_t number, const struct unit *units, char *
     const struct unit *unit = units;
     while (number > 0 && unit[1].name != NULL && number % unit[1].factor == 0)
         unit++;
-    snprintf(buffer, TEXT_MAX, "%llu%s", (unsigned long long)(number / unit->factor), unit->name);
-    return buffer;
+    return str_print(buffer, TEXT_MAX, "%llu%s", (unsigned long long)(number / unit->factor), unit->name);
 }
 
 const char *config_core_value(const json_t *config, const char *name, char *buffer) {

@@ -2,7 +2,6 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/random.h>
 
 #include "base/str.h"
@@ -50,11 +49,10 @@ bool config_lines_have(const char *text, const char *format, ...) {
 const char *config_lines_scope(const char *scope, char *buffer) {
     if (strcmp(scope, "all") == 0)
         return "";
-    snprintf(buffer, CONFIG_SCOPE_SIZE, " on %s",
-             scope[0] == '@'                 ? scope + 1
-             : strcmp(scope, "primary") == 0 ? "the primary"
-                                             : scope);
-    return buffer;
+    return str_print(buffer, CONFIG_SCOPE_SIZE, " on %s",
+                     scope[0] == '@'                 ? scope + 1
+                     : strcmp(scope, "primary") == 0 ? "the primary"
+                                                     : scope);
 }
 
 struct printer {
@@ -216,7 +214,7 @@ static status wait_for_trials(const struct client *client, int64_t draft, int64_
             return OK;
         }
         if (waiting != NULL)
-            snprintf(waits, sizeof waits, "%s", text_of(waiting, "member"));
+            STR_SET(waits, "%s", text_of(waiting, "member"));
     }
     (void)error_set(error, "%s has not checked the new settings within 30 s", waits);
     return error_hint(error, "Run \"ttorch status\" to see its state.");
@@ -279,7 +277,7 @@ static void shorten(const char *reason, char ret_text[static REASON_BYTES + 1]) 
     size_t length = strlen(reason);
     for (length = length < REASON_BYTES ? length : REASON_BYTES; length > 0 && (reason[length] & 0xC0) == 0x80;)
         length--;
-    snprintf(ret_text, REASON_BYTES + 1, "%.*s", (int)length, reason);
+    str_print(ret_text, REASON_BYTES + 1, "%.*s", (int)length, reason);
 }
 
 status draft_record(const struct client *client, int64_t draft, int64_t was, const char *reason, json_t *core,

@@ -2,9 +2,7 @@
 
 #include <ctype.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -152,7 +150,7 @@ static bool read_minutes(const char **at, struct moment_words *words) {
         return words->minute >= 0;
     words->second = read_digits(at, 1, 2);
     size_t length = **at == '.' ? 1 + strspn(*at + 1, "0123456789") : 0;
-    snprintf(words->fraction, sizeof words->fraction, "%.*s", (int)length, *at);
+    STR_SET(words->fraction, "%.*s", (int)(length < sizeof words->fraction ? length : sizeof words->fraction - 1), *at);
     *at += length;
     return words->minute >= 0 && words->second >= 0 && length != 1;
 }
@@ -247,12 +245,12 @@ static bool moment_words_read(const char *text, struct moment_words *ret_words) 
         length--;
     if (length >= sizeof copy)
         return false;
-    snprintf(copy, sizeof copy, "%.*s", (int)length, text);
+    STR_SET(copy, "%.*s", (int)length, text);
     if (read_relative(copy, &words)) {
         *ret_words = words;
         return true;
     }
-    snprintf(copy, sizeof copy, "%.*s", (int)length, text);
+    STR_SET(copy, "%.*s", (int)length, text);
     unsigned count = split_words(copy, list);
     bool is_spelled = false; /* then four digits are a year, and no time of day */
     for (unsigned i = 0; i < count; i++)
@@ -455,9 +453,9 @@ status moment_read_past(const char *text, int64_t now_s, char ret_moment[static 
     time_t wall_s = (time_t)(reading.at_s + reading.offset_s);
     require(gmtime_r(&wall_s, &wall) != NULL);
     long minutes = labs(reading.offset_s) / 60;
-    snprintf(ret_moment, MOMENT_MAX, "%04d-%02d-%02d %02d:%02d:%02d%s%c%02ld:%02ld", (wall.tm_year + 1900) % 10000,
-             wall.tm_mon + 1, wall.tm_mday, wall.tm_hour, wall.tm_min, wall.tm_sec, reading.words.fraction,
-             reading.offset_s < 0 ? '-' : '+', minutes / 60 % 100, minutes % 60);
+    str_print(ret_moment, MOMENT_MAX, "%04d-%02d-%02d %02d:%02d:%02d%s%c%02ld:%02ld", (wall.tm_year + 1900) % 10000,
+              wall.tm_mon + 1, wall.tm_mday, wall.tm_hour, wall.tm_min, wall.tm_sec, reading.words.fraction,
+              reading.offset_s < 0 ? '-' : '+', minutes / 60 % 100, minutes % 60);
     return OK;
 }
 

@@ -1,10 +1,10 @@
 #include "client/waiter.h"
 
 #include <signal.h>
-#include <stdio.h>
-#include <string.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "base/str.h"
 
 #define USUAL_INTERVAL msec(100)
 #define TIMEOUT_S_MAX  1e9 /* a longer time could overflow the clock */
@@ -109,10 +109,9 @@ void waiter_on_interrupt(const char *hint) {
 /* ---- phases ---- */
 
 bool waiter_phase_is_due(struct waiter_phase *phase, const char *text, nsec after) {
-    if (strncmp(text, phase->text, sizeof phase->text - 1) != 0) {
-        *phase = (struct waiter_phase){.since = time_now()};
-        snprintf(phase->text, sizeof phase->text, "%s", text);
-    }
+    struct waiter_phase next = {.since = time_now()};
+    if (strcmp(STR_SET(next.text, "%s", text), phase->text) != 0)
+        *phase = next;
     if (phase->is_printed || *text == '\0' || time_now() < phase->since + after)
         return false;
     phase->is_printed = true;

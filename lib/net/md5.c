@@ -2,7 +2,6 @@
 
 #include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
-#include <string.h>
 
 #include "base/panic.h"
 #include "base/str.h"
@@ -15,6 +14,6 @@ struct md5 md5_compute(const char *text) {
     require(code == 0);
     struct md5 digest = {""};
     for (size_t i = 0; i < sizeof bytes; i++)
-        str_append(digest.text, sizeof digest.text, "%02x", bytes[i]);
+        STR_ADD(digest.text, "%02x", bytes[i]);
     return digest;
 }

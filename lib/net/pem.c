@@ -239,7 +239,7 @@ static struct pem_life life_of(const gnutls_x509_crt_t *certificates, unsigned c
             continue;
         life.ends_s = seconds_of(ends);
         bool has_name = gnutls_x509_crt_get_dn_by_oid(certificate, GNUTLS_OID_X520_COMMON_NAME, 0, 0, name, &size) == 0;
-        snprintf(life.ending_ca, sizeof life.ending_ca, "%.48s", i == 0 ? "" : has_name ? name : "without a name");
+        STR_SET(life.ending_ca, "%.48s", i == 0 ? "" : has_name ? name : "without a name");
     }
     return life;
 }

@@ -103,7 +103,7 @@ static void on_connected(struct router_link *link) {
     struct router_call *call = link->user;
     RouterHello hello = RouterHello_init_zero;
     call->has_connected = true;
-    snprintf(hello.name, sizeof hello.name, "%s", call->token->name);
+    STR_SET(hello.name, "%s", call->token->name);
     router_link_send_message(link, FRAME_ROUTER_HELLO, RouterHello_fields, &hello);
 }
 

@@ -1,7 +1,6 @@
 #include "net/router_ports.h"
 
 #include <netdb.h>
-#include <string.h>
 
 #include "base/checksum.h"
 #include "base/str.h"

@@ -288,7 +288,7 @@ static void take_news(struct router_service *service) {
     free(service->routes);
     service->routes = routes;
     for (struct guest *guest = TAILQ_FIRST(&service->guests); guest != NULL; guest = TAILQ_NEXT(guest, entry))
-        if (guest->link->is_secured)
+        if (guest->link->is_secured) // NOLINT(clang-analyzer-unix.Malloc): it cannot follow TAILQ_REMOVE
             send_routes(guest);
 }
 

@@ -14,7 +14,7 @@ status router_token_make(struct router_token *ret_token, const char *name, struc
     if (key_make(&random, error) != OK)
         return FAILED;
     *ret_token = (struct router_token){0};
-    snprintf(ret_token->name, sizeof ret_token->name, "%s", name);
+    STR_SET(ret_token->name, "%s", name);
     memcpy(ret_token->secret, random.bytes, KEY_BYTES);
     explicit_bzero(&random, sizeof random);
     return OK;

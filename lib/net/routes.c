@@ -106,7 +106,7 @@ status route_sources_parse(RouteSource ret_sources[static ROUTE_SOURCES_MAX], un
         if (count == ROUTE_SOURCES_MAX)
             return error_set_hint(error, "List fewer; a router learns the others from them.",
                                   "the list has more than %d members", ROUTE_SOURCES_MAX);
-        snprintf(item, sizeof item, "%.*s", (int)(length < sizeof item ? length : 0), at);
+        STR_SET(item, "%.*s", (int)(length < sizeof item ? length : 0), at);
         /* The message does not quote the item, which can be a token or a URL with a password. */
         if (!read_source(item, &ret_sources[count++]))
             return error_set_hint(error, hint, "item %u of the list is not HOST or HOST:PORT", count);

@@ -2,7 +2,8 @@
 #include "net/sha1.h"
 
 #include <gnutls/crypto.h>
-#include <stdio.h>
+
+#include "base/str.h"
 
 status sha1_compute(const void *bytes, size_t size, char ret_text[static SHA1_TEXT_MAX], struct error *error) {
     unsigned char digest[SHA1_TEXT_MAX / 2];
@@ -10,6 +11,6 @@ status sha1_compute(const void *bytes, size_t size, char ret_text[static SHA1_TE
     if (code != 0)
         return error_set(error, "could not compute a checksum: %s", gnutls_strerror(code));
     for (size_t i = 0; i < sizeof digest; i++)
-        snprintf(ret_text + 2 * i, 3, "%02x", digest[i]);
+        str_print(ret_text + 2 * i, 3, "%02x", digest[i]);
     return OK;
 }

@@ -2,7 +2,6 @@
 #include "net/sql.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/panic.h"
 #include "base/str.h"

@@ -1,7 +1,5 @@
 #include "postgres/db.h"
 
-#include <string.h>
-
 #include "base/redact.h"
 #include "base/str.h"
 

@@ -34,5 +34,5 @@ int worker_failed(const struct error *error) {
  * children of a process that has changed its user cannot use its link in /proc. */
 void worker_find_program(char *ret_path, size_t size) {
     if (!path_read_link(WORKER_PROGRAM, ret_path, size) || access(ret_path, X_OK) != 0)
-        snprintf(ret_path, size, "/proc/%d/exe", (int)getpid());
+        str_print(ret_path, size, "/proc/%d/exe", (int)getpid());
 }

@@ -1,9 +1,7 @@
 /* Commands about backups, and the return of the whole cluster to one of them. */
 #include "model/applying.h"
 
-#include <stdio.h>
-#include <string.h>
-
+#include "base/str.h"
 #include "model/backup_access.h"
 #include "model/operations/conflicts.h"
 #include "model/restore.h"
@@ -255,9 +253,8 @@ void site_backup_note_fork(const Topology *topology, const struct applying *appl
     backup->fork_index = applying->index;
     apply_ask_for_full_backup(backup, applying->index);
     HistoryEntry *entry = remember(applying, HISTORY_NOTE, assign->epoch, assign->primary.member);
-    snprintf(entry->reason, sizeof entry->reason,
-             "restores leave out what site %s wrote after %s of timeline %u; a full backup follows",
-             site_name(lost->site), lsn_text(assign->base.lsn, lsn), assign->base.timeline);
+    STR_SET(entry->reason, "restores leave out what site %s wrote after %s of timeline %u; a full backup follows",
+            site_name(lost->site), lsn_text(assign->base.lsn, lsn), assign->base.timeline);
 }
 
 /* ---- after a change of the major version ---- */

@@ -1,8 +1,6 @@
 #include "model/apply/failover_list.h"
 
-#include <stdio.h>
-#include <string.h>
-
+#include "base/str.h"
 #include "model/upgrade/upgrade.h"
 
 static const char *name_primary(const Topology *topology) {
@@ -24,8 +22,8 @@ void failover_list_begin(const Topology *topology, const struct applying *applyi
     pending->cause = seal->cause;
     pending->has_every_commit = true;
     pending->stopped_cleanly = seal->stopped_cleanly;
-    snprintf(pending->from, sizeof pending->from, "%s", name_primary(topology));
-    snprintf(pending->why, sizeof pending->why, "%.*s", (int)sizeof pending->why - 1, applying->command->reason);
+    STR_SET(pending->from, "%s", name_primary(topology));
+    STR_SET(pending->why, "%.*s", (int)sizeof pending->why - 1, applying->command->reason);
 }
 
 void failover_list_assign(const struct applying *applying) {
@@ -52,7 +50,7 @@ void failover_list_open(const Topology *topology, const struct applying *applyin
     pending->index = applying->index;
     pending->wall_ms = applying->command->wall_ms;
     pending->epoch = topology->epoch;
-    snprintf(pending->to, sizeof pending->to, "%s", name_primary(topology));
+    STR_SET(pending->to, "%s", name_primary(topology));
     bool is_restart = pending->stopped_cleanly && pending->has_every_commit && strcmp(pending->from, pending->to) == 0;
     if (pending->cause != CAUSE_UNKNOWN && !is_restart) {
         if (history->failovers_count == sizeof history->failovers / sizeof *pending)

@@ -1,7 +1,5 @@
 #include "model/delay/delay.h"
 
-#include <stdio.h>
-
 #include "base/str.h"
 
 const ReplayStop *replay_stop_of(const History *history, uint32_t member) {
@@ -33,7 +31,7 @@ const char *delay_text(uint32_t delay_s, char *buffer) {
         uint32_t seconds;
         const char *name;
     } units[] = {{86400, "d"}, {3600, "h"}, {60, "min"}, {1, "s"}};
-    snprintf(buffer, DELAY_TEXT_MAX, "%s", delay_s == 0 ? "0 s" : "");
+    str_print(buffer, DELAY_TEXT_MAX, "%s", delay_s == 0 ? "0 s" : "");
     for (unsigned i = 0; i < sizeof units / sizeof *units; delay_s %= units[i++].seconds)
         if (delay_s >= units[i].seconds)
             str_append(buffer, DELAY_TEXT_MAX, "%s%u %s", *buffer != '\0' ? " " : "", delay_s / units[i].seconds,

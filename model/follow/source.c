@@ -1,10 +1,9 @@
 #include "model/follow/source.h"
 
-#include <stdio.h>
-#include <string.h>
+#include "base/str.h"
 
 const char *source_slot_name(const Source *source, const char *member, char ret_name[static SOURCE_SLOT_MAX]) {
-    snprintf(ret_name, SOURCE_SLOT_MAX, "%s%s", source->slot_prefix, member);
+    str_print(ret_name, SOURCE_SLOT_MAX, "%s%s", source->slot_prefix, member);
     for (char *at = ret_name; *at != '\0'; at++)
         if (*at >= 'A' && *at <= 'Z')
             *at = (char)(*at - 'A' + 'a');

@@ -1,7 +1,5 @@
 #include "model/formats/change_record.h"
 
-#include <string.h>
-
 #include "base/str.h"
 
 static int64_t read_number(const char *digits) {

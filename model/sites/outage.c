@@ -169,11 +169,11 @@ unsigned outage_commands(const struct outage *outage,
                          char ret_commands[static OUTAGE_COMMANDS_MAX][OUTAGE_COMMAND_SIZE]) {
     unsigned count = 0;
     if (outage->needs_resume)
-        snprintf(ret_commands[count++], OUTAGE_COMMAND_SIZE, "ttorch resume --primary-is-off");
+        str_print(ret_commands[count++], OUTAGE_COMMAND_SIZE, "ttorch resume --primary-is-off");
     if (outage->result == OUTAGE_FAILOVER)
-        snprintf(ret_commands[count++], OUTAGE_COMMAND_SIZE, "ttorch failover --to %s", outage->next->name);
+        str_print(ret_commands[count++], OUTAGE_COMMAND_SIZE, "ttorch failover --to %s", outage->next->name);
     else if (outage->result == OUTAGE_RECOVER)
-        snprintf(ret_commands[count++], OUTAGE_COMMAND_SIZE, "ttorch recover");
+        str_print(ret_commands[count++], OUTAGE_COMMAND_SIZE, "ttorch recover");
     return count;
 }
 

@@ -1,8 +1,6 @@
 #include "model/sites/placement.h"
 
-#include <stdio.h>
-#include <string.h>
-
+#include "base/str.h"
 #include "model/successor.h"
 
 #define VOTERS_FOR_FAILOVER 3
@@ -10,7 +8,7 @@
 
 static void set_site(char site[static SITE_MAX_LENGTH + 1], const char *name) {
     memset(site, 0, SITE_MAX_LENGTH + 1); /* states are compared as bytes */
-    snprintf(site, SITE_MAX_LENGTH + 1, "%s", name);
+    str_print(site, SITE_MAX_LENGTH + 1, "%s", name);
 }
 
 /* ---- a new member ---- */

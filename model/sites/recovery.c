@@ -1,7 +1,6 @@
 #include "model/sites/recovery.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "model/planted.h"
@@ -48,7 +47,7 @@ static enum recovery_state refuse_without_primary(struct recovery *recovery) {
     (void)refuse(recovery, "no member of this site can become the primary");
     EACH_RECOVERY_MEMBER(recovery) {
         if (at->report.reason[0] != '\0' && !at->is_observer)
-            str_append(recovery->refusal, sizeof recovery->refusal, "; %s: %s", at->name, at->report.reason);
+            STR_ADD(recovery->refusal, "; %s: %s", at->name, at->report.reason);
     }
     return RECOVERY_REFUSED;
 }

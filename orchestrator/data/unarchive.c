@@ -1,8 +1,7 @@
 /* Decides when the survivor of `ttorch recover` takes WAL from the archive: see orchestrator/data/unarchive.h. */
 #include "orchestrator/data/unarchive.h"
 
-#include <stdio.h>
-
+#include "base/str.h"
 #include "model/backup_access.h"
 #include "model/restore.h"
 #include "model/upgrade/upgrade.h"
@@ -73,7 +72,7 @@ void unarchive_note_result(struct core *core, const struct operation_result *res
                                  .has_fetched = result->has_fetched,
                                  .must_restart = result->has_fetched,
                                  .newest_timeline = result->archive_timeline};
-    snprintf(taken->remark, sizeof taken->remark, "%.*s", REASON_MAX_LENGTH, result->error.text);
+    STR_SET(taken->remark, "%.*s", REASON_MAX_LENGTH, result->error.text);
 }
 
 void unarchive_fill_promotion(const struct core *core, struct operation *operation) {

@@ -1,7 +1,5 @@
 #include "orchestrator/delay/replica.h"
 
-#include <stdio.h>
-
 #include "base/str.h"
 #include "model/delay/delay.h"
 #include "model/jobs.h"
@@ -199,7 +197,7 @@ void delay_ended(struct core *core, const struct operation_result *result) {
     } else if (result->outcome == OUTCOME_REFUSED && result->within == WITHIN_NO) {
         delay->refused.epoch = core->op.operation.epoch;
         delay->refused.data_id = core->facts.data_id;
-        snprintf(delay->refused.why, sizeof delay->refused.why, "%.*s", REASON_MAX_LENGTH, result->error.text);
+        STR_SET(delay->refused.why, "%.*s", REASON_MAX_LENGTH, result->error.text);
     } else {
         delay->trim_again_at = core->now + (TRIM_AGAIN << delay->trim_failures);
         delay->trim_failures += delay->trim_failures < TRIM_DOUBLINGS;

@@ -1,8 +1,6 @@
 #include "orchestrator/follow/follower.h"
 
-#include <stdio.h>
-#include <string.h>
-
+#include "base/str.h"
 #include "model/follow/source.h"
 
 #define STREAMS_BY_NOW msec(10000) /* after a failover of the source, its new primary first needs our slot */
@@ -57,9 +55,9 @@ bool follower_fill(const struct core *core, struct operation *operation) {
     if (!is_followed(core))
         return true;
     application_name(operation->application_name, core->config.name, core->facts.data_id, 0);
-    snprintf(upstream->name, sizeof upstream->name, "the source");
-    snprintf(upstream->host, sizeof upstream->host, "%s", source->hosts);
-    snprintf(upstream->conninfo, sizeof upstream->conninfo, "%s", source->conninfo);
+    STR_SET(upstream->name, "the source");
+    STR_SET(upstream->host, "%s", source->hosts);
+    STR_SET(upstream->conninfo, "%s", source->conninfo);
     source_slot_name(source, core->config.name, upstream->slot);
     return true;
 }

@@ -1,7 +1,6 @@
 #include "orchestrator/sites/clones.h"
 
-#include <stdio.h>
-
+#include "base/str.h"
 #include "model/relays.h"
 #include "model/sites.h"
 
@@ -108,6 +107,6 @@ static CloneStage find_stage(const struct core *core) {
 void clones_tell(const struct core *core, Observation *own) {
     own->clone_stage = find_stage(core);
     if (core->site_clone.awaited != 0 && !core->op.running)
-        snprintf(own->activity, sizeof own->activity, "waiting to clone from %s, which gets its data first",
-                 core_member_name(core, core->site_clone.awaited));
+        STR_SET(own->activity, "waiting to clone from %s, which gets its data first",
+                core_member_name(core, core->site_clone.awaited));
 }

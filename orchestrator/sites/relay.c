@@ -1,8 +1,6 @@
 #include "orchestrator/sites/relay.h"
 
-#include <stdio.h>
-#include <string.h>
-
+#include "base/str.h"
 #include "model/planted.h"
 #include "model/relays.h"
 #include "model/successor.h"
@@ -238,8 +236,8 @@ void relay_fill_slots(const struct core *core, struct slots *slots) {
         return;
     slots->passes_feedback = passes_feedback(core, self);
     slots->primary_epoch = core->topology.epoch;
-    snprintf(slots->primary.name, sizeof slots->primary.name, "%s", primary->name);
-    snprintf(slots->primary.host, sizeof slots->primary.host, "%s", primary->postgres_host);
+    STR_SET(slots->primary.name, "%s", primary->name);
+    STR_SET(slots->primary.host, "%s", primary->postgres_host);
     slots->primary.port = primary->postgres_port;
     slots->primary.tls = core_observation(core, primary->id)->tls;
 }

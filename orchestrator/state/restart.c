@@ -1,7 +1,6 @@
 #include "orchestrator/state/restart.h"
 
-#include <stdio.h>
-
+#include "base/str.h"
 #include "model/pause.h"
 #include "model/planted.h"
 #include "orchestrator/state/lease.h"
@@ -82,7 +81,7 @@ static void exit_when_safe(struct core *core, struct actions *actions) {
                  "got no additional time for the restart; the next ttorchd must start before the lease ends");
     struct action *action = core_action(actions, ACTION_EXIT);
     action->exit.keep = true;
-    snprintf(action->exit.why, sizeof action->exit.why, "received SIGUSR1; leaving PostgreSQL to ttorch-guard");
+    STR_SET(action->exit.why, "received SIGUSR1; leaving PostgreSQL to ttorch-guard");
 }
 
 /* ---- the new daemon ---- */

@@ -1,7 +1,5 @@
 #include "orchestrator/upgrade/phases.h"
 
-#include <string.h>
-
 #include "base/str.h"
 #include "model/jobs.h"
 #include "model/planted.h"
@@ -55,7 +53,7 @@ static bool propose(struct core *core, struct actions *actions, ChangeUpgrade ch
         return true;
     command->body.change_upgrade = change;
     command->body.change_upgrade.turn = core->history.upgrade.turn;
-    str_shorten(command->reason, sizeof command->reason, reason);
+    STR_SET(command->reason, "%s", reason);
     return true;
 }
 
@@ -70,7 +68,7 @@ static bool step_request(struct core *core, struct actions *actions, UpgradeStep
 /* The next task replaces the report, so the command keeps its remedy. */
 static bool propose_with_remedy(struct core *core, struct actions *actions, ChangeUpgrade change, const char *reason,
                                 const char *remedy) {
-    snprintf(change.remedy, sizeof change.remedy, "%s", remedy);
+    STR_SET(change.remedy, "%s", remedy);
     return propose(core, actions, change, reason);
 }
 

@@ -1,8 +1,6 @@
 #include "orchestrator/upgrade/switching.h"
 
-#include <stdio.h>
-#include <string.h>
-
+#include "base/str.h"
 #include "model/planted.h"
 #include "model/upgrade/upgrade.h"
 #include "orchestrator/state/drain.h"
@@ -132,11 +130,10 @@ static const char *find_obstacle(struct core *core, char *buffer) {
         return core->op.trouble;
     if (upgrade->in_place || !core_has_lasted(core, upgrading->held_since, msec(upgrade->request.within_ms)))
         return NULL;
-    snprintf(buffer, REASON_MAX_LENGTH + 1, "it took longer than --within (%u ms), at this step: %s",
-             upgrade->request.within_ms,
-             core->facts.hidden && upgrading->report.step[0] != '\0' ? upgrading->report.step
-                                                                     : "waiting for open transactions");
-    return buffer;
+    return str_print(buffer, REASON_MAX_LENGTH + 1, "it took longer than --within (%u ms), at this step: %s",
+                     upgrade->request.within_ms,
+                     core->facts.hidden && upgrading->report.step[0] != '\0' ? upgrading->report.step
+                                                                             : "waiting for open transactions");
 }
 
 void switching_judge(struct core *core, struct actions *actions) {
@@ -156,7 +153,7 @@ void switching_judge(struct core *core, struct actions *actions) {
     report->turn = core->history.upgrade.turn;
     report->state = TASK_FAILED;
     report->findings_count = 1;
-    snprintf(report->findings[0].text, sizeof report->findings[0].text, "%s", obstacle);
+    STR_SET(report->findings[0].text, "%s", obstacle);
 }
 
 enum drain_phase switching_drain_phase(struct core *core, enum drain_phase phase) {

@@ -1,7 +1,5 @@
 #include "pgctl/host/custody.h"
 
-#include <string.h>
-
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
@@ -61,19 +59,20 @@ static status record(struct pgctl *pgctl, struct custody custody, struct error *
         .data_id = data->data_id, .ticket = data->ticket, .former_ticket = data->former_ticket, .custody = custody};
     if (data->data_id == 0 || (custody.kind == data->custody.kind && custody.timeline == data->custody.timeline))
         return OK;
-    if (label_write(pgctl_data_path(pgctl), pgctl->config->member, &label, error) == FAILED)
+    if (label_write(pgctl->config->postgresql.data_directory, pgctl->config->member, &label, error) == FAILED)
         return FAILED;
     data->custody = custody;
     return OK;
 }
 
 static bool look(struct pgctl *pgctl) {
-    custody_look(&pgctl->data, pgctl_data_path(pgctl));
+    custody_look(&pgctl->data, pgctl->config->postgresql.data_directory);
     return pgctl->data.doubted;
 }
 
 status custody_begin(struct pgctl *pgctl, struct custody custody, struct error *error) {
-    if (custody_sign(pgctl_data_path(pgctl), error) == FAILED || record(pgctl, custody, error) == FAILED)
+    if (custody_sign(pgctl->config->postgresql.data_directory, error) == FAILED ||
+        record(pgctl, custody, error) == FAILED)
         return FAILED;
     pgctl->data.standby_signal = true;
     (void)look(pgctl);
@@ -82,7 +81,8 @@ status custody_begin(struct pgctl *pgctl, struct custody custody, struct error *
 
 status custody_extend(struct pgctl *pgctl, uint32_t timeline, struct error *error) {
     struct custody custody = pgctl->data.custody;
-    if ((custody.kind != CUSTODY_HELD && custody.kind != CUSTODY_STANDBY) || !is_signed(pgctl_data_path(pgctl)))
+    if ((custody.kind != CUSTODY_HELD && custody.kind != CUSTODY_STANDBY) ||
+        !is_signed(pgctl->config->postgresql.data_directory))
         return OK;
     custody = (struct custody){CUSTODY_STANDBY, timeline > custody.timeline ? timeline : custody.timeline};
     return record(pgctl, custody, error);
@@ -99,18 +99,19 @@ status custody_before_writing(struct pgctl *pgctl, uint32_t timeline, struct err
     struct custody custody = {CUSTODY_HELD, timeline != 0 ? timeline : pgctl->data.custody.timeline};
     if (look(pgctl))
         return OK;
-    return file_touch(STR_FORMAT("%s/" MARK, pgctl_data_path(pgctl)), error) == OK ? record(pgctl, custody, error)
-                                                                                   : FAILED;
+    return file_touch(STR_FORMAT("%s/" MARK, pgctl->config->postgresql.data_directory), error) == OK
+               ? record(pgctl, custody, error)
+               : FAILED;
 }
 
 /* A promotion writes a history file, so WAL on a new timeline shows where the operator's work began. */
 static bool has_newer_history(const struct pgctl *pgctl) {
-    return history_newest(pgctl_data_path(pgctl)) > pgctl->data.custody.timeline;
+    return history_newest(pgctl->config->postgresql.data_directory) > pgctl->data.custody.timeline;
 }
 
 /* A doubt is recorded for good, so it must not come from a read that failed once. */
 status custody_before_start(struct pgctl *pgctl, struct error *error) {
-    const char *path = pgctl_data_path(pgctl);
+    const char *path = pgctl->config->postgresql.data_directory;
     bool is_doubted = look(pgctl);
     if (is_doubted)
         is_doubted = look(pgctl);
@@ -127,6 +128,6 @@ Position custody_find_fork(const struct pgctl *pgctl, Position end) {
     struct timelines timelines;
     if (given == 0 || end.timeline <= given)
         return (Position){0};
-    history_read(&timelines, pgctl_data_path(pgctl), end.timeline);
+    history_read(&timelines, pgctl->config->postgresql.data_directory, end.timeline);
     return timelines_left_at(&timelines, given);
 }

@@ -26,9 +26,8 @@
 #include "postgres/server/private_server.h"
 
 const char *side_path(const struct config *config, const char *name, char ret_path[static PATH_MAX]) {
-    snprintf(ret_path, PATH_MAX, "%s" SIDE_SUFFIX "%s%s", config->postgresql.data_directory, *name != '\0' ? "/" : "",
-             name);
-    return ret_path;
+    return str_print(ret_path, PATH_MAX, "%s" SIDE_SUFFIX "%s%s", config->postgresql.data_directory,
+                     *name != '\0' ? "/" : "", name);
 }
 
 bool side_exists(const struct config *config) { return file_exists(side_path(config, "", (char[PATH_MAX]){""})); }

@@ -3,7 +3,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -46,7 +45,7 @@ bool waldir_is_shared(const char *data_directory, char *ret_other) {
     if (!is_link && !wal_mount(wal, data_directory))
         return false;
     DIRECTORY_FOREACH(entry, wal) {
-        snprintf(ret_other, PATH_MAX, "%s", entry.path);
+        str_print(ret_other, PATH_MAX, "%s", entry.path);
         bool is_harmless = !is_link && strcmp(entry.name, "lost+found") == 0 && datadir_is_gone(entry.path);
         if (!is_of_postgresql(entry.name) && !is_harmless)
             return true;

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/names.h"
@@ -107,7 +106,7 @@ static void note_skipped(struct pgctl *pgctl, const char *line) {
                                             "./pg_logical",   "./pg_tblspc",    "/PG_"};
     for (unsigned i = 0; i < sizeof with_data / sizeof *with_data; i++)
         if (strstr(line, with_data[i]) != NULL && strstr(line, " 8192") == NULL)
-            snprintf(state(pgctl)->skipped, sizeof state(pgctl)->skipped, "%s", line);
+            STR_SET(state(pgctl)->skipped, "%s", line);
 }
 
 /* "  31245/7823423 kB (0%), 0/1 tablespace" */
@@ -119,7 +118,7 @@ static void clone_progress(void *user, const char *line) {
         if (pgctl->op.state == CLONE_TRY) /* it ends only when its WAL is archived, and warns while it waits */
             op_progress(pgctl, "clone, checking the source: %.120s", line);
         if (state(pgctl)->first_error[0] == '\0' && log_has_label(line, LABEL_PROGRAM_ERROR))
-            (void)str_shorten(state(pgctl)->first_error, sizeof state(pgctl)->first_error, line);
+            (void)STR_SET(state(pgctl)->first_error, "%s", line);
         return;
     }
     state(pgctl)->has_begun = true;
@@ -154,7 +153,7 @@ static void clone_tablespaces_listed(struct pgctl *pgctl, const struct child_res
      * the server cannot be reached, it says so, and it refuses to write into a tablespace that is there. */
     if (result->exit_status == PSQL_NOT_CONNECTED && !pgctl->op.operation.discards_old &&
         (pgctl->op.spare_database || strstr(result->output, "postgres") == NULL)) {
-        snprintf(state(pgctl)->tablespaces, sizeof state(pgctl)->tablespaces, "locations\n");
+        STR_SET(state(pgctl)->tablespaces, "locations\n");
         op_enter(pgctl, CLONE_RUN);
         return;
     }
@@ -167,7 +166,7 @@ static void clone_tablespaces_listed(struct pgctl *pgctl, const struct child_res
                   pgctl->op.operation.upstream.name, theirs, ours, packages_install_server(theirs).text);
         return;
     }
-    snprintf(state(pgctl)->tablespaces, sizeof state(pgctl)->tablespaces, "%s", listing + strspn(listing, "\n"));
+    STR_SET(state(pgctl)->tablespaces, "%s", listing + strspn(listing, "\n"));
     const struct operation *clone = &pgctl->op.operation;
     if (clone->discards_old && strstr(listing, "locations") == NULL)
         op_fail(pgctl, "could not list the tablespaces of %s: %.150s", clone->upstream.name, result->output);

@@ -179,7 +179,7 @@ static status keep_own_commits(struct pgctl *pgctl, struct error *error) {
         return OK;
     if (op_set_aside(pgctl, before, error) != OK || file_sync_directory(before, error) != OK)
         return FAILED;
-    snprintf(pgctl->op.result.diverged.path, sizeof pgctl->op.result.diverged.path, "%.159s", before);
+    STR_SET(pgctl->op.result.diverged.path, "%.159s", before);
     return OK;
 }
 

@@ -2,7 +2,6 @@
  *
  * CHECK -> RUN (-> RUN) */
 
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"

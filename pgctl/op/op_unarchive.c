@@ -1,7 +1,6 @@
 /* UNARCHIVE: FETCH -> TAKE. A worker fetches the WAL (tasks/backup/repository/archive_wal.h), and prints a line for
  * each step. Clients wait, so the fetch ends when those lines stop. The segments that have arrived by then are used. */
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/str.h"

@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/directory.h"
@@ -132,7 +131,7 @@ void verify_ask(struct pgctl *pgctl, uint64_t lsn) {
 
 bool verify_judge(struct pgctl *pgctl, const struct child_result *result, uint64_t lsn, WalVerdict *ret_verdict) {
     const char *data_directory = pgctl->config->postgresql.data_directory;
-    char own[WAL_DIGEST_TEXT];
+    char own[WAL_DIGEST_TEXT] = "";
     struct error error;
     if (!op_could_ask(pgctl, result))
         return false;

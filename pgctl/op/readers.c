@@ -4,7 +4,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "net/row.h"
@@ -111,7 +110,7 @@ void readers_ask_database(struct pgctl *pgctl) {
 }
 
 void readers_take_database(struct pgctl *pgctl, const PGresult *result) {
-    snprintf(state(pgctl)->database, sizeof state(pgctl)->database, "%s", row_text(result, 0, ONLY_COLUMN));
+    STR_SET(state(pgctl)->database, "%s", row_text(result, 0, ONLY_COLUMN));
     op_enter(pgctl, READERS_RELATION);
 }
 

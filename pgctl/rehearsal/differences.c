@@ -3,7 +3,6 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/controls.h"
 #include "base/file.h"
@@ -70,12 +69,11 @@ static void compare_settings(struct rehearsal *rehearsal, char *theirs, const ch
             continue;
         bool is_shown = !setting_can_be_secret(line);
         if (found++ == 0 && is_shown)
-            snprintf(remedy, sizeof remedy, "ttorch config set %.50s=%.80s", line, SHELL_QUOTE(value));
+            STR_SET(remedy, "ttorch config set %.50s=%.80s", line, SHELL_QUOTE(value));
         else if (found == 1)
-            snprintf(remedy, sizeof remedy, "ttorch psql -c 'SHOW %.63s'", line);
+            STR_SET(remedy, "ttorch psql -c 'SHOW %.63s'", line);
         if (found <= NAMED_MAX)
-            str_append(list, sizeof list, "%s%.40s%s%.20s", found > 1 ? ", " : "", line, is_shown ? " = " : "",
-                       is_shown ? value : "");
+            STR_ADD(list, "%s%.40s%s%.20s", found > 1 ? ", " : "", line, is_shown ? " = " : "", is_shown ? value : "");
     }
     if (found == 0)
         return;
@@ -90,7 +88,6 @@ static void compare_settings(struct rehearsal *rehearsal, char *theirs, const ch
 
 /* Without comments, and with one space between words. False: it lets no client in, or only ttorch. */
 static bool read_rule(const struct rehearsal *rehearsal, const char *line, char ret_rule[static RULE_MAX]) {
-    char member[80];
     size_t length = 0;
     for (; *line != '\0' && *line != '\n' && *line != '#' && length + 2 < RULE_MAX; line++) {
         bool is_space = isspace((unsigned char)*line);
@@ -100,7 +97,7 @@ static bool read_rule(const struct rehearsal *rehearsal, const char *line, char 
     while (length > 0 && ret_rule[length - 1] == ' ')
         length--;
     ret_rule[length] = '\0';
-    snprintf(member, sizeof member, " \"%.70s\" ", rehearsal->config->replication.user);
+    const char *member = STR_FORMAT(" \"%.70s\" ", rehearsal->config->replication.user);
     bool requires_tls = str_starts_with(ret_rule, "hostnossl ") && strstr(ret_rule, " reject") != NULL;
     return length > 0 && !requires_tls && strstr(ret_rule, member) == NULL && !str_starts_with(ret_rule, "ttorch");
 }

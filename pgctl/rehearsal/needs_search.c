@@ -1,7 +1,6 @@
 /* The primary logs in to each database that is new or has changed, for one statement. DROP DATABASE and CREATE DATABASE
  * wait 5 s for other sessions to end, and the statement ends sooner. A round searches for about a second. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/period.h"
 #include "base/str.h"
@@ -36,14 +35,14 @@ static void take_findings(struct served_database *database, const PGresult *resu
         struct need need = {.kind = need_kind_of(kind),
                             .database = database->oid,
                             .object = (uint32_t)row_number(result, row, "object")};
-        snprintf(need.name, sizeof need.name, "%s", name);
-        snprintf(need.user, sizeof need.user, "the database %s", database->name);
+        STR_SET(need.name, "%s", name);
+        STR_SET(need.user, "the database %s", database->name);
         if (need.kind != NEED_KINDS)
             need_print(out, &need);
         else if (strcmp(kind, "invalid index") == 0)
-            str_shorten(database->invalid_index, sizeof database->invalid_index, name);
+            STR_SET(database->invalid_index, "%s", name);
         else
-            snprintf(database->outdated, sizeof database->outdated, "%s", name);
+            STR_SET(database->outdated, "%s", name);
     }
     fclose(out);
     free(database->needs);

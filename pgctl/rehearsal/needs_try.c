@@ -3,7 +3,6 @@
 #include <ctype.h>
 #include <gnu/libc-version.h>
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 
 #include "base/file.h"
@@ -237,7 +236,7 @@ static bool shows_lack(const struct need *need, const char *refusal) {
 
 static void count_miss(struct tried_need *tried, const char *why) {
     const char *words = strstr(why, ":  ");
-    snprintf(tried->trouble, sizeof tried->trouble, "%.90s", words != NULL ? words + 3 : why);
+    STR_SET(tried->trouble, "%.90s", words != NULL ? words + 3 : why);
     tried->misses += tried->misses < MISSES_MAX;
 }
 
@@ -247,16 +246,15 @@ static void on_tried(void *user, const PGresult *result, const struct error *err
     struct tried_need *tried = &rehearsal->serving.tried[rehearsal->serving.at++];
     if (result == NULL && shows_lack(&tried->need, session_refusal(rehearsal->session))) {
         const char *words = strstr(error->text, ":  ");
-        snprintf(tried->fault, sizeof tried->fault, "%.120s", words != NULL ? words + 3 : error->text);
+        STR_SET(tried->fault, "%.120s", words != NULL ? words + 3 : error->text);
         tried->is_known = true;
     } else if (result != NULL && PQntuples(result) == 1) {
         if (is_sort_order(&tried->need)) /* older releases compare this digest; in FIPS mode, SQL has no md5() */
-            snprintf(tried->state, sizeof tried->state, "%s %.16s", row_text(result, 0, "version"),
-                     md5_compute(row_text(result, 0, "words")).text);
+            STR_SET(tried->state, "%s %.16s", row_text(result, 0, "version"),
+                    md5_compute(row_text(result, 0, "words")).text);
         else
-            snprintf(tried->state, sizeof tried->state, "%s", row_text(result, 0, ONLY_COLUMN));
-        snprintf(tried->fault, sizeof tried->fault, "%.120s",
-                 tried->need.kind == NEED_SETTING ? row_text(result, 0, ONLY_COLUMN) : "");
+            STR_SET(tried->state, "%s", row_text(result, 0, ONLY_COLUMN));
+        STR_SET(tried->fault, "%.120s", tried->need.kind == NEED_SETTING ? row_text(result, 0, ONLY_COLUMN) : "");
         tried->is_known = true;
     }
     /* Without a row, the object was dropped. If the database's locale is missing, glibc's version must do. */
@@ -298,16 +296,16 @@ static void ask(struct rehearsal *rehearsal, const struct need *need) {
 static bool try_one(struct rehearsal *rehearsal, struct tried_need *tried) {
     const struct need *need = &tried->need;
     if (need->kind == NEED_PROCESSOR) {
-        snprintf(tried->state, sizeof tried->state, "%s", need_own_architecture());
+        STR_SET(tried->state, "%s", need_own_architecture());
         tried->is_known = true;
         return false;
     }
     if (need->kind == NEED_LIBRARY || need->kind == NEED_PRELOAD || need->kind == NEED_FILE) {
         bool is_there = need->kind != NEED_LIBRARY || library_is_installed(rehearsal->config->postgresql.bin_directory,
                                                                            rehearsal->serving.library_path, need->name);
-        snprintf(tried->fault, sizeof tried->fault, "%s", is_there ? "" : "it is not installed");
+        STR_SET(tried->fault, "%s", is_there ? "" : "it is not installed");
         if (need->kind == NEED_LIBRARY)
-            snprintf(tried->state, sizeof tried->state, "%.255s", rehearsal->serving.library_path);
+            STR_SET(tried->state, "%.255s", rehearsal->serving.library_path);
         tried->is_known = true;
         return false;
     }

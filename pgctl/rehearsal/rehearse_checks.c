@@ -6,7 +6,6 @@
 #include <netdb.h>
 #include <pwd.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -82,7 +81,7 @@ void readable_check(struct rehearsal *rehearsal) {
         bool is_worse = name[0] == '\0' || (is_settings_file(entry.name) && !is_settings_file(name));
         if (is_worse && faccessat(AT_FDCWD, entry.path, R_OK, AT_EACCESS) != 0 && errno == EACCES &&
             stat(entry.path, &at) == 0 && (S_ISREG(at.st_mode) || S_ISDIR(at.st_mode))) {
-            snprintf(name, sizeof name, "%s", entry.name);
+            STR_SET(name, "%s", entry.name);
             worst = at;
         }
     }
@@ -103,7 +102,7 @@ bool process_runs_replaced(pid_t pid, char *ret_name, size_t size) {
         char *file = strchr(line, '/'), *deleted = strstr(line, DELETED "\n"), mode[5] = "";
         if (file != NULL && deleted != NULL && sscanf(line, "%*s %4s", mode) == 1 && mode[2] == 'x') {
             *deleted = '\0';
-            snprintf(ret_name, size, "%s", strrchr(file, '/') + 1);
+            str_print(ret_name, size, "%s", strrchr(file, '/') + 1);
             return true;
         }
     }
@@ -120,7 +119,7 @@ static bool layout_find_link(const char *data_directory, char *ret_link) {
     (void)!glob(STR_FORMAT("%s/%s", data_directory, inside), GLOB_BRACE, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc && !is_link; i++) {
         is_link = lstat(found.gl_pathv[i], &file) == 0 && S_ISLNK(file.st_mode);
-        snprintf(ret_link, PATH_MAX, "%s", found.gl_pathv[i]);
+        str_print(ret_link, PATH_MAX, "%s", found.gl_pathv[i]);
     }
     globfree(&found);
     return is_link;
@@ -296,7 +295,7 @@ static void check_user_settings(struct rehearsal *rehearsal) {
 static void take_mistake(struct rehearsal *rehearsal, const PGresult *result, const char *column,
                          enum problem_weight weight, const char *consequence) {
     char text[1024], *rest = text;
-    snprintf(text, sizeof text, "%s", row_text(result, 0, column));
+    STR_SET(text, "%s", row_text(result, 0, column));
     const char *file = strsep(&rest, "\t"), *line = strsep(&rest, "\t");
     if (rest == NULL)
         return;
@@ -330,7 +329,7 @@ static void take_database(struct rehearsal *rehearsal, bool is_half_dropped) {
                                            : is_half_dropped ? "DROP DATABASE postgres"
                                                              : create);
     if (is_half_dropped) /* one -c would be one transaction, which both statements reject */
-        str_append(remedy.text, sizeof remedy.text, " -c '%s'", create);
+        STR_ADD(remedy.text, " -c '%s'", create);
     problem_add(found(rehearsal), "database", PROBLEM_CRITICAL, remedy.text,
                 "the database postgres %s: ttorchd uses %.60s instead",
                 is_closed         ? "is closed"
@@ -374,7 +373,7 @@ static void on_settings(void *user, const PGresult *result, const struct error *
     } else if (result == NULL) {
         refuse_login(rehearsal, "login", RESERVE_SQL, error);
     } else {
-        snprintf(rehearsal->more_database, sizeof rehearsal->more_database, "%s", row_text(result, 0, "more_database"));
+        STR_SET(rehearsal->more_database, "%s", row_text(result, 0, "more_database"));
         if (!row_bool(result, 0, "is_superuser"))
             login_tell_rights(rehearsal->pgctl, found(rehearsal), PROBLEM_CRITICAL);
         take_way_in(rehearsal, row_bool(result, 0, "is_half_dropped"));
@@ -672,7 +671,7 @@ static void check_peer(struct rehearsal *rehearsal) {
     if (strcmp(rehearsal->peer_host, peer->host) != 0) {
         resolver_close(&rehearsal->resolver);
         memset(&rehearsal->resolver, 0, sizeof rehearsal->resolver);
-        snprintf(rehearsal->peer_host, sizeof rehearsal->peer_host, "%s", peer->host);
+        STR_SET(rehearsal->peer_host, "%s", peer->host);
     }
     switch (resolve(&rehearsal->resolver, peer->host, (uint16_t)peer->port, &address)) {
     case RESOLVING:

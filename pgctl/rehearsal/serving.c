@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -74,7 +73,7 @@ static void check_damage(struct rehearsal *rehearsal, const char *database, uint
 
 static void list_need(FILE *needs, enum need_kind kind, const char *name, const char *user) {
     struct need need = {.kind = kind};
-    snprintf(need.user, sizeof need.user, "%s", user);
+    STR_SET(need.user, "%s", user);
     if (snprintf(need.name, sizeof need.name, "%s", name) < (int)sizeof need.name)
         need_print(needs, &need);
 }
@@ -146,8 +145,8 @@ static void list_databases(struct serving *serving, const PGresult *result, bool
             known->needs = NULL;
         }
         database->oid = oid;
-        snprintf(database->name, sizeof database->name, "%s", row_text(result, row, "name"));
-        snprintf(database->changes, sizeof database->changes, "%s", row_text(result, row, "value"));
+        STR_SET(database->name, "%s", row_text(result, row, "name"));
+        STR_SET(database->changes, "%s", row_text(result, row, "value"));
     }
     forget_databases(serving);
     serving->databases = list;
@@ -164,7 +163,7 @@ static void take_rows(struct rehearsal *rehearsal, const PGresult *result) {
         const char *kind = row_text(result, row, "kind"), *name = row_text(result, row, "name"),
                    *value = row_text(result, row, "value");
         if (strcmp(kind, "a path") == 0)
-            snprintf(serving->library_path, sizeof serving->library_path, "%s", value);
+            STR_SET(serving->library_path, "%s", value);
         else if (strcmp(kind, "setting") == 0)
             take_setting(rehearsal, needs, name, value);
         else if (strcmp(kind, "default") == 0)

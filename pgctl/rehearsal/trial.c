@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/memory.h"
@@ -53,7 +52,7 @@ static bool find_nearest(const struct trial *trial, const char *name, char *ret_
             names[count++] = word;
     const char *nearest = nearest_name(name, names);
     if (nearest != NULL)
-        snprintf(ret_name, size, "%s", nearest);
+        str_print(ret_name, size, "%s", nearest);
     free(copy);
     return nearest != NULL;
 }
@@ -91,12 +90,11 @@ static bool library_fault(struct collector *collector, const char *parameter, co
 /* A change can set the search path together with the libraries that need it. */
 static void find_library_path(struct collector *collector, const char *draft) {
     struct document_line line;
-    snprintf(collector->library_path, sizeof collector->library_path, "%s",
-             collector->trial->rehearsal->serving.library_path);
+    STR_SET(collector->library_path, "%s", collector->trial->rehearsal->serving.library_path);
     for (const char *at = draft; *at != '\0'; at = str_next_line(at))
         if (at[0] == '+' && document_next(at + 1, &line) != NULL && strcmp(line.name, "dynamic_library_path") == 0)
-            str_append(collector->library_path, sizeof collector->library_path, "%s:%.*s",
-                       collector->library_path[0] == '\0' ? "$libdir" : "", (int)line.length, line.value);
+            STR_ADD(collector->library_path, "%s:%.*s", collector->library_path[0] == '\0' ? "$libdir" : "",
+                    (int)line.length, line.value);
 }
 
 /* PostgreSQL's program accepts any name, and a running server then keeps its former certificates. */
@@ -165,11 +163,10 @@ static void ended(void *user, const struct child_result *result) {
 static void describes(void *user, const char *line) {
     struct trial *trial = user;
     size_t name = strcspn(line, "\t");
-    char wanted[80];
-    snprintf(wanted, sizeof wanted, "\n%.*s\n", (int)(name < 64 ? name : 64), line);
+    const char *wanted = STR_FORMAT("\n%.*s\n", (int)(name < 64 ? name : 64), line);
     size_t used = trial->known != NULL ? strlen(trial->known) : 0;
     trial->known = memory_resize(trial->known, used + name + 2, 1);
-    snprintf(trial->known + used, name + 2, "%.*s\n", (int)name, line);
+    str_print(trial->known + used, name + 2, "%.*s\n", (int)name, line);
     if (str_starts_with(line + name, "\tPOSTMASTER\t") && strcasestr(trial->names, wanted) != NULL)
         trial->restarts = true;
 }
@@ -228,7 +225,7 @@ static bool collect_setting(struct collector *collector, char sign, const struct
 static void collect_parameter(struct collector *collector, char sign, const struct document_line *line) {
     const struct trial *trial = collector->trial;
     char word[4096];
-    snprintf(word, sizeof word, "%.*s", (int)line->length, line->value);
+    STR_SET(word, "%.*s", (int)line->length, line->value);
     const char *instead = sign == '+' ? config_parameter_fault(line->name, word) : NULL;
     if (instead != NULL) {
         refuse(collector, "%.60s cannot be set: %.75s", line->name, instead);
@@ -257,8 +254,7 @@ static void collect_parameter(struct collector *collector, char sign, const stru
         return;
     }
     /* Every user of the host can read these arguments. PostgreSQL would accept any text for such a setting here. */
-    snprintf(word, sizeof word, "%s=%.*s", line->name, setting_can_be_secret(line->name) ? 0 : (int)line->length,
-             line->value);
+    STR_SET(word, "%s=%.*s", line->name, setting_can_be_secret(line->name) ? 0 : (int)line->length, line->value);
     add_word(collector, "-c");
     add_word(collector, word);
 }
@@ -292,7 +288,7 @@ static const char *without_place(const char *text, const char *file, const char 
     if (strncmp(text, file, length) != 0 || sscanf(text + length, ":%*d:%*d: %n", &place) < 0 || place == 0)
         return text;
     const char *rest = text + length + place;
-    snprintf(name, sizeof name, " %.*s ", (int)strcspn(rest, ": "), rest);
+    STR_SET(name, " %.*s ", (int)strcspn(rest, ": "), rest);
     return strstr(draft, name) != NULL ? rest : text;
 }
 
@@ -307,8 +303,8 @@ static void try_settings(struct collector *collector, const char *draft) {
     config_cluster_path(trial->rehearsal->config, path, sizeof path);
     auto_free char *now = file_read(path);
     after->draft = 1;
-    snprintf(after->settings, sizeof after->settings, "%s", now != NULL ? now : "");
-    snprintf(after->draft_text, sizeof after->draft_text, "%s", draft);
+    STR_SET(after->settings, "%s", now != NULL ? now : "");
+    STR_SET(after->draft_text, "%s", draft);
     document_apply(after, 1, &command);
     if (config_try_common(trial->rehearsal->config->file, after->settings, draft, &error) == FAILED)
         refuse(collector, "%.150s", without_place(error.text, trial->rehearsal->config->file, draft));

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -54,7 +53,7 @@ void trial_end(struct trial *trial, const char *fault) {
     trial->rehearsal->facts->tried_lowers = trial->lowers;
     memcpy(trial->rehearsal->facts->tried_overridden, trial->overridden,
            sizeof trial->rehearsal->facts->tried_overridden);
-    snprintf(trial->rehearsal->facts->tried_fault, sizeof trial->rehearsal->facts->tried_fault, "%.150s", fault);
+    STR_SET(trial->rehearsal->facts->tried_fault, "%.150s", fault);
     forget(trial);
     pgctl_tell_facts(trial->rehearsal->pgctl);
 }
@@ -152,7 +151,7 @@ static status check_listed_files(const char *line, const char *data_directory, s
     unsigned count = hba_split(line, fields);
     for (unsigned i = 1; i < count && i <= 2; i++) {
         char names[4096], *rest;
-        snprintf(names, sizeof names, "%.*s", (int)fields[i].length, fields[i].begin);
+        STR_SET(names, "%.*s", (int)fields[i].length, fields[i].begin);
         if (strchr(names, '"') != NULL) /* quotes can hide a separator, and make "@" an ordinary character */
             continue;
         for (const char *name = strtok_r(names, ", \t", &rest); name != NULL; name = strtok_r(NULL, ", \t", &rest)) {
@@ -172,11 +171,11 @@ static bool has_fault(const struct trial *trial, char *ret_fault, size_t size) {
     struct hba_field fields[HBA_FIELDS_MAX];
     char line[4096];
     for (const char *at = lines; *at != '\0'; at = str_next_line(at)) {
-        snprintf(line, sizeof line, "%.*s", (int)strcspn(at, "\n"), at);
+        STR_SET(line, "%.*s", (int)strcspn(at, "\n"), at);
         if (file == TRIAL_HBA ? hba_check(line, &error) == OK && check_listed_files(line, data_directory, &error) == OK
                               : hba_split(line, fields) == 3)
             continue;
-        snprintf(ret_fault, size, "%s: \"%.50s\": %.90s", files[file].name, line, error.text);
+        str_print(ret_fault, size, "%s: \"%.50s\": %.90s", files[file].name, line, error.text);
         return true;
     }
     return false;

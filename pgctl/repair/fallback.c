@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/controls.h"
@@ -85,7 +84,7 @@ static unsigned long least(const struct pgctl *pgctl, const char *name) {
 /* "*" and addresses always work. */
 static bool listens_at_name(const struct pgctl *pgctl) {
     char addresses[HOST_MAX_LENGTH + 1], *rest = addresses;
-    snprintf(addresses, sizeof addresses, "%s", pgctl->config->postgresql.listen_addresses);
+    STR_SET(addresses, "%s", pgctl->config->postgresql.listen_addresses);
     for (const char *address; (address = strsep(&rest, ", ")) != NULL;)
         if (address[0] != '\0' && strcmp(address, "*") != 0 && !host_is_numeric(address))
             return true;
@@ -112,24 +111,22 @@ bool fallback_kept_setting(const struct pgctl *pgctl, unsigned index, struct kep
             continue;
         *value++ = '\0';
         found = may_come_back(pgctl, name, value) && index-- == 0;
-        snprintf(ret_setting->name, sizeof ret_setting->name, "%s", name);
-        snprintf(ret_setting->value, sizeof ret_setting->value, "%s", value);
+        STR_SET(ret_setting->name, "%s", name);
+        STR_SET(ret_setting->value, "%s", value);
     }
     free(text);
     return found;
 }
 
 static void keep_reason(struct fallback *fallback, const struct error *reason) {
-    snprintf(fallback->reason, sizeof fallback->reason, "%.*s", (int)sizeof fallback->reason - 1,
-             log_skip_to_fatal(reason->text));
+    STR_SET(fallback->reason, "%.*s", (int)sizeof fallback->reason - 1, log_skip_to_fatal(reason->text));
 }
 
 static void use_setting(struct fallback *fallback, const char *setting) {
     if (fallback->count == FALLBACK_MAX)
         return;
-    snprintf(fallback->settings[fallback->count++], sizeof fallback->settings[0], "%s", setting);
-    str_append(fallback->names, sizeof fallback->names, "%s%.*s", fallback->names[0] != '\0' ? ", " : "",
-               (int)strcspn(setting, "="), setting);
+    str_print(fallback->settings[fallback->count++], sizeof fallback->settings[0], "%s", setting);
+    STR_ADD(fallback->names, "%s%.*s", fallback->names[0] != '\0' ? ", " : "", (int)strcspn(setting, "="), setting);
 }
 
 /* The words of be-secure-openssl.c and be-secure-common.c that stand before any path or name, and their settings. */
@@ -178,9 +175,9 @@ void fallback_compare(struct pgctl *pgctl, const struct kept_setting *kept, cons
     if (strncmp(now, kept->value, length) == 0 && now[length + strspn(now + length, "\n")] == '\0')
         return;
     if (strtoul(kept->value, NULL, 10) < least(pgctl, kept->name))
-        snprintf(setting, sizeof setting, "%s=%lu", kept->name, least(pgctl, kept->name));
+        STR_SET(setting, "%s=%lu", kept->name, least(pgctl, kept->name));
     else
-        snprintf(setting, sizeof setting, "%.60s=%.250s", kept->name, kept->value);
+        STR_SET(setting, "%.60s=%.250s", kept->name, kept->value);
     if (!str_starts_with(kept->name, "ssl"))
         use_setting(fallback, setting);
     else if (fallback->held_count < FALLBACK_MAX)
@@ -212,7 +209,7 @@ static bool substitute(struct fallback *fallback, const char *name, const char *
         snprintf(setting, sizeof setting, "%s=%s", name, value) >= (int)sizeof setting)
         return false;
     use_setting(fallback, setting);
-    snprintf(fallback->repair, sizeof fallback->repair, "%s", repair);
+    STR_SET(fallback->repair, "%s", repair);
     return true;
 }
 
@@ -246,7 +243,7 @@ static bool do_without_library(struct pgctl *pgctl, const char *library) {
     char *again = find_fallback(&pgctl->fallback, name);
     size_t length = strcspn(library, "\"");
     if (line != NULL)
-        snprintf(list, sizeof list, "%.*s", (int)strcspn(line + sizeof name, "\n"), line + sizeof name);
+        STR_SET(list, "%.*s", (int)strcspn(line + sizeof name, "\n"), line + sizeof name);
     free(text);
     if (line == NULL)
         return false;
@@ -334,9 +331,9 @@ static void read_reason(struct pgctl *pgctl) {
     char *repair = reason;
     if (reason != NULL) {
         (void)strsep(&repair, "\n"); /* 0.3.0's first versions wrote two lines */
-        snprintf(fallback->repair, sizeof fallback->repair, "%s", repair != NULL ? repair : "");
-        snprintf(fallback->names, sizeof fallback->names, "%s", names);
-        snprintf(fallback->reason, sizeof fallback->reason, "%s", reason);
+        STR_SET(fallback->repair, "%s", repair != NULL ? repair : "");
+        STR_SET(fallback->names, "%s", names);
+        STR_SET(fallback->reason, "%s", reason);
     }
     free(text);
 }
@@ -350,9 +347,9 @@ static void settings_problem(struct pgctl *pgctl, struct problems *problems) {
     const struct fallback *fallback = &pgctl->fallback;
     char remedy[sizeof((Problem *)0)->remedy], first[64];
     bool is_one = strchr(fallback->names, ',') == NULL;
-    snprintf(first, sizeof first, "%.*s", (int)strcspn(fallback->names, ","), fallback->names);
+    STR_SET(first, "%.*s", (int)strcspn(fallback->names, ","), fallback->names);
     if (fallback->repair[0] != '\0') {
-        snprintf(remedy, sizeof remedy, "%s, then ttorch restart %.31s", fallback->repair, pgctl->config->member);
+        STR_SET(remedy, "%s, then ttorch restart %.31s", fallback->repair, pgctl->config->member);
         problem_add(problems, "refused_settings", PROBLEM_WARNING, remedy,
                     "PostgreSQL does not start with its %.60s any more, and runs with %s: %.110s", fallback->names,
                     is_one ? "another value" : "other values", fallback->reason);
@@ -363,8 +360,7 @@ static void settings_problem(struct pgctl *pgctl, struct problems *problems) {
         STR_SET(remedy, "%s && ttorch restart %s", sql_remedy(pgctl->config->member, NULL, reset).text,
                 pgctl->config->member);
     } else
-        snprintf(remedy, sizeof remedy, "correct %s, then ttorch restart %s", is_one ? "it" : "them",
-                 pgctl->config->member);
+        STR_SET(remedy, "correct %s, then ttorch restart %s", is_one ? "it" : "them", pgctl->config->member);
     problem_add(problems, "refused_settings", PROBLEM_WARNING, remedy,
                 "PostgreSQL did not start with the new %.60s, and uses the former %s: %.110s", fallback->names,
                 is_one ? "value" : "values", fallback->reason);
@@ -381,7 +377,7 @@ static void add_problems(struct pgctl *pgctl, struct problems *problems) {
         return;
     if (snprintf(remedy, sizeof remedy, "correct it, then mv %s %s", SHELL_WORD(refused),
                  SHELL_WORD(HBA_PATH(pgctl))) >= (int)sizeof remedy)
-        snprintf(remedy, sizeof remedy, "correct it, then move it to pg_hba.conf in the data directory");
+        STR_SET(remedy, "correct it, then move it to pg_hba.conf in the data directory");
     problem_add(problems, "refused_settings", PROBLEM_WARNING, remedy,
                 "PostgreSQL did not start with the new pg_hba.conf, and uses the former: yours is %.100s", refused);
 }

@@ -5,7 +5,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -48,8 +47,8 @@ static void find_label(const struct pgctl *pgctl, struct backup_label *ret_label
                 pgctl->config->data_directory);
     ret_label->identity[0] = '\0';
     if (lstat(ret_label->path, &at) == 0)
-        snprintf(ret_label->identity, sizeof ret_label->identity, "%llu %lld.%09ld\n", (unsigned long long)at.st_ino,
-                 (long long)at.st_ctim.tv_sec, at.st_ctim.tv_nsec);
+        STR_SET(ret_label->identity, "%llu %lld.%09ld\n", (unsigned long long)at.st_ino, (long long)at.st_ctim.tv_sec,
+                at.st_ctim.tv_nsec);
 }
 
 void exclusive_look(struct pgctl *pgctl) {
@@ -266,7 +265,7 @@ static status make_directories(struct pgctl *pgctl, struct error *error) {
             continue;
         if (!path_create_directory(path, data.st_mode & 0777))
             return error_set(error, "%s: %s", path, strerror(errno));
-        str_append(made, sizeof made, " %s", directories[i]);
+        STR_ADD(made, " %s", directories[i]);
     }
     if (made[0] != '\0')
         mend_tell(pgctl, "made the empty directories that were missing:%s", made);

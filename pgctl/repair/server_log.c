@@ -5,7 +5,6 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -104,8 +103,8 @@ static bool find_collected(const struct pgctl *pgctl, const char *destination, c
     for (const char *line = text; line != NULL && *line != '\0' && !is_named; line = str_next_line(line))
         is_named = str_starts_with(line, destination) && sscanf(line, "%*s %4095[^\n]", name) == 1;
     if (is_named)
-        snprintf(ret_path, PATH_MAX, "%s",
-                 name[0] == '/' ? name : STR_FORMAT("%s/%s", pgctl->config->postgresql.data_directory, name));
+        str_print(ret_path, PATH_MAX, "%s",
+                  name[0] == '/' ? name : STR_FORMAT("%s/%s", pgctl->config->postgresql.data_directory, name));
     return is_named;
 }
 
@@ -124,7 +123,7 @@ enum log_format server_log_find(const struct pgctl *pgctl, char ret_path[static 
     if (find_collected(pgctl, "csvlog", ret_path))
         return LOG_FORMAT_CSV;
     if (!find_collected(pgctl, "stderr", ret_path) && !find_former_log(pgctl, ret_path))
-        snprintf(ret_path, PATH_MAX, "%s", pgctl->log_path);
+        str_print(ret_path, PATH_MAX, "%s", pgctl->log_path);
     return LOG_FORMAT_TEXT;
 }
 
@@ -233,7 +232,7 @@ bool server_log_is_elsewhere(struct pgctl *pgctl) {
 void server_log_read(struct pgctl *pgctl, char *ret_text, size_t size) {
     auto_free char *log = read_start(pgctl, "");
     size_t length = strlen(log);
-    snprintf(ret_text, size, "%s", length < size ? log : log + length - size + 1);
+    str_print(ret_text, size, "%s", length < size ? log : log + length - size + 1);
 }
 
 /* The guard's log may have been shortened since the start, so its offset says nothing. */
@@ -268,8 +267,8 @@ bool server_log_remedy(const char *line, char *ret_remedy, size_t size) {
         if (at == NULL || sscanf(at, "\"%99[^\"]\"", path) != 1 ||
             !str_starts_with(at + strlen(path) + 2, causes[i].after))
             continue;
-        snprintf(ret_remedy, size, "%s%s %s", causes[i].command, user != NULL ? user->pw_name : "postgres",
-                 SHELL_WORD(path));
+        str_print(ret_remedy, size, "%s%s %s", causes[i].command, user != NULL ? user->pw_name : "postgres",
+                  SHELL_WORD(path));
         return true;
     }
     return false;
@@ -289,7 +288,7 @@ void server_log_reason(struct pgctl *pgctl, struct error *ret_error) {
     server_log_read(pgctl, text, sizeof text);
     for (const char *line = strtok_r(text, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest))
         if (log_tells_why_ended(line) || last[0] == '\0')
-            snprintf(last, sizeof last, "%s", line);
+            STR_SET(last, "%s", line);
     redact_server_log(last);
     take_cause(pgctl, last);
     (void)error_set(ret_error, "PostgreSQL ended: %s", last[0] != '\0' ? last : "its log has no reason");

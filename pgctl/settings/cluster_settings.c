@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/str.h"
@@ -18,7 +17,7 @@
 static void read_value(const struct config *config, const char *name, bool is_primary, char *ret_value, size_t size) {
     const char *own = own_parameter(config, name, is_primary);
     if (own != NULL || !cluster_settings_value(config, name, is_primary, ret_value, size))
-        snprintf(ret_value, size, "%s", own != NULL ? own : "");
+        str_print(ret_value, size, "%s", own != NULL ? own : "");
 }
 
 static bool has_value(const struct config *config, const char *name, bool is_primary) {
@@ -52,8 +51,7 @@ const char *archiving_skip_guard(const char *value) {
 }
 
 bool archiving_is_ours(const struct config *config, const char *command) {
-    char start[PATH_MAX_LENGTH + sizeof ARCHIVE_PUSH_START];
-    snprintf(start, sizeof start, ARCHIVE_PUSH_START, config->data_directory);
+    const char *start = STR_FORMAT(ARCHIVE_PUSH_START, config->data_directory);
     return strstr(command, start) != NULL;
 }
 
@@ -98,7 +96,7 @@ bool cluster_settings_value(const struct config *config, const char *name, bool 
             rank_of(line.scope) >= best) {
             best = rank_of(line.scope);
             found = true;
-            snprintf(ret_value, size, "%.*s", (int)line.length, line.value);
+            str_print(ret_value, size, "%.*s", (int)line.length, line.value);
         }
     return found;
 }
@@ -151,7 +149,7 @@ static bool own_value(const struct config *config, const char *file, const char 
     for (unsigned i = 0; i < 3 && value == NULL; i++)
         value = own_parameter_in(lists[i], name);
     if (value != NULL)
-        snprintf(ret_value, size, "%s", value);
+        str_print(ret_value, size, "%s", value);
     return value != NULL;
 }
 

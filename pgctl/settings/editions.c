@@ -84,7 +84,7 @@ static status check_programs(const struct config *config, unsigned *ret_version,
 
 static void forget_edition(struct edition *edition) {
     free(edition->config);
-    memset(edition, 0, sizeof *edition);
+    *edition = (struct edition){0};
 }
 
 static status make_edition(struct edition *edition, const struct config *given, unsigned major, struct error *error) {
@@ -117,10 +117,9 @@ static void use_next(struct pgctl *pgctl) {
     pgctl->version = version_find(pgctl->server_version / 10000);
     pgctl_lend(pgctl);
     sql_set_major(pgctl->version->major);
-    snprintf(pgctl->session_options, sizeof pgctl->session_options,
-             SESSION_OPTIONS_OF_SUPERUSER " -c pgaudit.log=none%s%s",
-             pg_has(pgctl->version->major, PG_TRANSACTION_TIMEOUT) ? " -c transaction_timeout=0" : "",
-             pg_has(pgctl->version->major, PG_LOGIN_TRIGGERS) ? " -c event_triggers=off" : "");
+    STR_SET(pgctl->session_options, SESSION_OPTIONS_OF_SUPERUSER " -c pgaudit.log=none%s%s",
+            pg_has(pgctl->version->major, PG_TRANSACTION_TIMEOUT) ? " -c transaction_timeout=0" : "",
+            pg_has(pgctl->version->major, PG_LOGIN_TRIGGERS) ? " -c event_triggers=off" : "");
 }
 
 status editions_load(struct pgctl *pgctl, struct config *given, struct error *error) {

@@ -6,7 +6,6 @@
 #include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -82,14 +81,14 @@ static void look(uv_timer_t *timer) {
 /* Its lines end with "ADDRESS/WIDTH scram-sha-256 # NAME". */
 static void remember(struct named_host *host, const char *hba) {
     char end[HOST_MAX_LENGTH + 8], address[INET6_ADDRSTRLEN];
-    snprintf(end, sizeof end, "# %s", host->name);
+    STR_SET(end, "# %s", host->name);
     for (const char *line = hba; line != NULL && *line != '\0' && host->count < RESOLVED_MAX;
          line = str_next_line(line)) {
         size_t length = strcspn(line, "\n"), own = strlen(end);
         if (length <= own || strncmp(line + length - own, end, own) != 0 ||
             sscanf(line, "%*s replication %*s %45[^/ ]/", address) != 1 || !host_is_numeric(address))
             continue;
-        snprintf(host->addresses[host->count++], sizeof host->addresses[0], "%s", address);
+        str_print(host->addresses[host->count++], sizeof host->addresses[0], "%s", address);
     }
 }
 
@@ -115,7 +114,7 @@ void hosts_want(struct hosts *hosts, const struct slots *slots, const char *hba)
             continue;
         struct named_host *host = &hosts->list[hosts->count++];
         *host = (struct named_host){.count = 0};
-        snprintf(host->name, sizeof host->name, "%s", slots->list[j].host);
+        STR_SET(host->name, "%s", slots->list[j].host);
         remember(host, hba);
     }
     if (hosts->count > 0)
@@ -230,7 +229,7 @@ static char *read_list(const struct config *config, const char *name, bool prima
 static bool is_listed(const char *text, const char *start, const char *at) {
     char line[HBA_LINE_MAX], wanted[HBA_LINE_MAX + sizeof HBA_EXEMPT + 2];
     (void)hba_read_line(at, line);
-    snprintf(wanted, sizeof wanted, "\n%s%s\n", start, line);
+    STR_SET(wanted, "\n%s%s\n", start, line);
     return line[0] != '\0' && strstr(text, wanted) != NULL;
 }
 

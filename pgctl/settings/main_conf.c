@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -82,8 +81,7 @@ static status put_lines(const struct config *config, const char *last, bool runn
     const char *path = STR_FORMAT("%s/" PG_CONF, config->postgresql.data_directory);
     config_certificate_path(config, pem, sizeof pem);
     if (config->replication.tls && !has_certificate(config->postgresql.data_directory))
-        snprintf(first, sizeof first, "ssl_cert_file = '%s' " MANAGED_LINE "\nssl_key_file = '%s' " MANAGED_LINE "\n",
-                 pem, pem);
+        STR_SET(first, "ssl_cert_file = '%s' " MANAGED_LINE "\nssl_key_file = '%s' " MANAGED_LINE "\n", pem, pem);
     auto_free char *before = text_read(path);
     if (before == NULL)
         return error_set(error, "%s: %s", path, strerror(errno));
@@ -108,8 +106,8 @@ status pgconf_mark(const struct config *config, const struct minimums *minimums,
     char lines[MINIMUMS * 96 + 160] = "\n";
     for (unsigned i = 0; i < MINIMUMS; i++)
         if (minimums->values[i] > 0)
-            str_append(lines, sizeof lines, "%s = %u " MANAGED_LINE "\n", minimum_name(i), minimums->values[i]);
-    str_append(lines, sizeof lines, MARK_LINE);
+            STR_ADD(lines, "%s = %u " MANAGED_LINE "\n", minimum_name(i), minimums->values[i]);
+    STR_ADD(lines, MARK_LINE);
     return put_lines(config, lines, running, running, error);
 }
 

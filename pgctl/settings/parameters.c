@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -65,8 +64,8 @@ static bool read_fault(const char *text, struct parameter_fault *ret_fault) {
     const char *file = strstr(words, " in file \"");
     if (file != NULL && file < words + length)
         length = (int)(file - words);
-    snprintf(ret_fault->what, sizeof ret_fault->what, "%.*s%s%.*s", length, words, hint != NULL ? ". " : "",
-             hint != NULL ? (int)strcspn(hint, "\n") : 0, hint != NULL ? hint : "");
+    STR_SET(ret_fault->what, "%.*s%s%.*s", length, words, hint != NULL ? ". " : "",
+            hint != NULL ? (int)strcspn(hint, "\n") : 0, hint != NULL ? hint : "");
     return true;
 }
 
@@ -88,7 +87,7 @@ static void suggest(const struct config *config, struct parameter_fault *fault) 
             names[count++] = strsep(&line, "\t");
     const char *nearest = nearest_name(fault->name, names);
     if (nearest != NULL)
-        str_append(fault->what, sizeof fault->what, ": did you mean %s?", nearest);
+        STR_ADD(fault->what, ": did you mean %s?", nearest);
     free(text);
 }
 

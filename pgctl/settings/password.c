@@ -3,10 +3,10 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/secret.h"
+#include "base/str.h"
 #include "net/scram.h"
 
 status password_read(char *ret_password, const struct config *config, struct error *error) {
@@ -18,7 +18,7 @@ status password_read(char *ret_password, const struct config *config, struct err
     size_t length = strcspn(text, "\r\n"); /* a byte order mark is a part of it, as it was in 0.2.0 */
     bool fits = length > 0 && length < PASSWORD_MAX, is_utf16 = text_is_utf16(text);
     if (fits)
-        snprintf(ret_password, PASSWORD_MAX, "%.*s", (int)length, text);
+        str_print(ret_password, PASSWORD_MAX, "%.*s", (int)length, text);
     explicit_bzero(text, strlen(text));
     if (is_utf16)
         return error_set(error, "%s: is UTF-16; save it as UTF-8", path);

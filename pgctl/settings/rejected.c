@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <glob.h>
-#include <stdlib.h>
 #include <strings.h>
 #include <sys/mman.h>
 
@@ -121,7 +120,7 @@ static void find_origin(struct rejected_parameter *parameter, const char *text) 
             origin = line + strlen(ORIGIN);
         else if (line_length(origin) > 0 && conf_read_name(line, name, sizeof name) != NULL &&
                  strcasecmp(name, parameter->name) == 0)
-            snprintf(parameter->outside, sizeof parameter->outside, "%.*s", line_length(origin), origin);
+            STR_SET(parameter->outside, "%.*s", line_length(origin), origin);
 }
 
 /* Reads lines like `LOG:  unrecognized configuration parameter "x" in file "..." line 5`. */
@@ -136,7 +135,7 @@ static void read_complaints(struct rejected *rejected, char *output, const char 
         char *file = strstr(line + (words - line), " in file \"");
         if (file != NULL)
             *file = '\0';
-        snprintf(found.what, sizeof found.what, "%s", words);
+        STR_SET(found.what, "%s", words);
         find_origin(&found, text);
         rejected->list[rejected->count++] = found;
     }

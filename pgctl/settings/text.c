@@ -1,7 +1,6 @@
 #include "pgctl/settings/text.h"
 
 #include <errno.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/memory.h"

@@ -219,7 +219,7 @@ struct search {
 
 /* A command that is cut off could remove something else. */
 static void set_remedy(struct room *room, const char *remedy) {
-    snprintf(room->remedy, sizeof room->remedy, "%s", strlen(remedy) < sizeof room->remedy ? remedy : "");
+    STR_SET(room->remedy, "%s", strlen(remedy) < sizeof room->remedy ? remedy : "");
 }
 
 static bool needs_no_quotes(const char *path) {
@@ -230,8 +230,7 @@ static void consider(struct search *search, uint64_t bytes, const char *what, co
     if (bytes <= search->taken || bytes <= search->room->size / NOTABLE_PARTS)
         return;
     search->taken = bytes;
-    snprintf(search->room->taker, sizeof search->room->taker, "%.75s takes %.16s", what,
-             size_text(bytes, (char[SIZE_TEXT_MAX]){0}));
+    STR_SET(search->room->taker, "%.75s takes %.16s", what, size_text(bytes, (char[SIZE_TEXT_MAX]){0}));
     set_remedy(search->room, remedy);
 }
 
@@ -375,7 +374,7 @@ static void remove_oldest_diverged(struct space *space) {
     unsigned count = 0;
     DIRECTORY_FOREACH(entry, space->diverged_directory) {
         if (strspn(entry.name, "0123456789") == 10 && (count++ == 0 || strcmp(entry.path, oldest) < 0))
-            snprintf(oldest, sizeof oldest, "%s", entry.path);
+            STR_SET(oldest, "%s", entry.path);
     }
     const char *const argv[] = {HELPER, "remove", oldest, NULL};
     const struct child_config child = {

@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/directory.h"
@@ -44,7 +43,7 @@ static void note_mark(struct marks *marks, const char *name, uint64_t segment_si
     if (suffix == NULL || suffix - name >= (long)sizeof file)
         return;
     bool ready = strcmp(suffix, ".ready") == 0;
-    snprintf(file, sizeof file, "%.*s", (int)(suffix - name), name);
+    STR_SET(file, "%.*s", (int)(suffix - name), name);
     if (wal_is_segment(file, segment_size, &timeline, &number)) {
         uint64_t begins = number * segment_size;
         if (ready && (marks->first_ready == 0 || begins < marks->first_ready))
@@ -131,11 +130,11 @@ void archive_look_at_kept(struct pgctl *pgctl) {
 /* "5 min", "3 h", "2 days" */
 static const char *rough_time(uint64_t seconds, char text[static 32]) {
     if (seconds < 2 * 3600)
-        snprintf(text, 32, "%" PRIu64 " min", seconds / 60 + 1);
+        str_print(text, 32, "%" PRIu64 " min", seconds / 60 + 1);
     else if (seconds < 2 * 86400)
-        snprintf(text, 32, "%" PRIu64 " h", seconds / 3600);
+        str_print(text, 32, "%" PRIu64 " h", seconds / 3600);
     else
-        snprintf(text, 32, "%" PRIu64 " days", seconds / 86400);
+        str_print(text, 32, "%" PRIu64 " days", seconds / 86400);
     return text;
 }
 
@@ -148,9 +147,10 @@ void archive_problems(const struct pgctl *pgctl, struct problems *problems) {
         return;
     uint64_t seconds = msec_between(watch->waits_since, time_now()) / 1000;
     uint64_t written = watch->flushed.lsn - watch->lsn_then;
-    uint64_t until_full = written > 0 && facts->room.size > 0 ? facts->room.left / (written / seconds + 1) : 0;
+    uint64_t until_full =
+        written > 0 && seconds > 0 && facts->room.size > 0 ? facts->room.left / (written / seconds + 1) : 0;
     if (until_full > 0 && until_full < 365 * 86400ull)
-        snprintf(full, sizeof full, "; the disk is full in about %s", rough_time(until_full, left));
+        STR_SET(full, "; the disk is full in about %s", rough_time(until_full, left));
     problem_add(problems, "archive", until_full > 0 && until_full < 86400 ? PROBLEM_CRITICAL : PROBLEM_WARNING,
                 STR_FORMAT("tail %.140s", pgctl->log_path), /* it has what archive_command says */
                 "the archive has accepted no WAL for %s%s", rough_time(seconds, waited), full);

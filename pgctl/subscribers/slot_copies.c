@@ -3,7 +3,6 @@
 #include <endian.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "net/row.h"
@@ -187,7 +186,7 @@ static void advance_logical(struct subscribers *all, const Slot *slot, const PGr
 }
 
 static void want_restart(struct subscribers *all, const Slot *slot) {
-    snprintf(all->facts->slot_waits, sizeof all->facts->slot_waits, "%s", slot->name);
+    STR_SET(all->facts->slot_waits, "%s", slot->name);
 }
 
 /* The shutdown before an installation can remove the WAL that the copy needs. It never removes the current segment. */
@@ -344,11 +343,11 @@ static void ask_primary(struct subscribers *all) {
                                   .ended = on_asked,
                                   .user = all};
     struct error error;
-    snprintf(conninfo, sizeof conninfo, "%s dbname=%s", all->upstream,
-             session_uses_spare_database(all->slots->session) ? "template1" : "postgres");
+    STR_SET(conninfo, "%s dbname=%s", all->upstream,
+            session_uses_spare_database(all->slots->session) ? "template1" : "postgres");
     slot_name(own, all->config->member);
     for (unsigned i = 0; i < wanted->subscribers_count; i++)
-        str_append(names, sizeof names, ", '%s'", wanted->subscribers[i].name);
+        STR_ADD(names, ", '%s'", wanted->subscribers[i].name);
     sql_store(sql, sizeof sql,
               SLOT_COPIES_PRIMARY_SQL(STR_FORMAT("%d", TWO_PHASE_AT_OFFSET),
                                       subscribers_are_synchronized(all) ? "false" : "true",
@@ -372,7 +371,7 @@ void copies_begin(struct subscribers *all) {
                         "postgres");
     if (strcmp(all->upstream, conninfo) == 0)
         return;
-    snprintf(all->upstream, sizeof all->upstream, "%s", conninfo);
+    STR_SET(all->upstream, "%s", conninfo);
     child_cancel(&all->child);
     all->answered_at = 0;
     all->fed_back = 0;

@@ -3,9 +3,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/panic.h"
+#include "base/str.h"
 #include "net/row.h"
 #include "pgctl/state/services.h"
 #include "pgctl/subscribers/slot_files.h"
@@ -66,7 +66,7 @@ struct subscriber *subscriber_of(struct subscribers *all, const char *name) {
             unused = &all->list[i];
     }
     *unused = (struct subscriber){0};
-    snprintf(unused->name, sizeof unused->name, "%s", name);
+    STR_SET(unused->name, "%s", name);
     return unused;
 }
 
@@ -81,10 +81,7 @@ static void on_answered(void *user, const PGresult *result, const struct error *
         struct subscriber *known = subscriber_of(all, all->running);
         if (result == NULL && known->failed_at == 0)
             pgctl_notice(all->pgctl, "slots: %s", error->text);
-        snprintf(known->why, sizeof known->why, "%.99s",
-                 result != NULL   ? ""
-                 : reason != NULL ? reason + 3
-                                  : error->text);
+        STR_SET(known->why, "%.99s", result != NULL ? "" : reason != NULL ? reason + 3 : error->text);
         known->failed_at = result == NULL ? time_now() : 0;
     }
     pgctl_end_session(&all->session);
@@ -117,7 +114,7 @@ void subscriber_ask(struct subscribers *all, const char *name, const char *datab
     int length = vsnprintf(known->sql, sizeof known->sql, format, arguments);
     va_end(arguments);
     require(length >= 0 && (size_t)length < sizeof known->sql);
-    snprintf(known->database, sizeof known->database, "%s", database);
+    STR_SET(known->database, "%s", database);
     ask_next(all);
 }
 

@@ -1,8 +1,6 @@
 #include "pgctl/subscribers/subscribers.h"
 
 #include <signal.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "config/libraries.h"
@@ -110,7 +108,7 @@ static void unmanaged_judge_unlisted(struct subscribers *all, const PGresult *fo
             (!pgctl_is_primary(all->pgctl) && !row_is_null(found, row, "active_pid")))
             continue;
         first = first != NULL ? first : name;
-        str_append(names, sizeof names, "%s%s", names[0] != '\0' ? ", " : "", name);
+        STR_ADD(names, "%s%s", names[0] != '\0' ? ", " : "", name);
     }
     if (first == NULL)
         return;
@@ -185,9 +183,9 @@ static void make_slot(struct subscribers *all, const Slot *slot, const PGresult 
 static void tell_found(struct subscribers *all, const PGresult *found, int row) {
     Slot *slot = &all->facts->slot_found;
     *slot = (Slot){.logical = row_bool(found, row, "logical"), .made = true};
-    snprintf(slot->name, sizeof slot->name, "%s", row_text(found, row, "name"));
-    snprintf(slot->plugin, sizeof slot->plugin, "%s", row_text(found, row, "plugin"));
-    snprintf(slot->database, sizeof slot->database, "%s", row_text(found, row, "database"));
+    STR_SET(slot->name, "%s", row_text(found, row, "name"));
+    STR_SET(slot->plugin, "%s", row_text(found, row, "plugin"));
+    STR_SET(slot->database, "%s", row_text(found, row, "database"));
 }
 
 /* PostgreSQL copies only slots that are marked so, and marks none that is in use: its subscriber connects again. If
@@ -217,11 +215,11 @@ static void report_unusable(struct subscribers *all, const Slot *slot, const cha
 static void report_gap(struct subscribers *all, const Slot *slot) {
     char lsn[LSN_TEXT_MAX], why[80] = "it may have read too far before one of several failovers";
     if (slot->gap_unready)
-        snprintf(why, sizeof why, "the slot was not ready on the new primary");
+        STR_SET(why, "the slot was not ready on the new primary");
     else if (slot->gap_by_hand)
-        snprintf(why, sizeof why, "it may have read from a member that ran outside of ttorch");
+        STR_SET(why, "it may have read from a member that ran outside of ttorch");
     else if (slot->gap_lsn != 0)
-        snprintf(why, sizeof why, "it may have read beyond %s before the failover", lsn_text(slot->gap_lsn, lsn));
+        STR_SET(why, "it may have read beyond %s before the failover", lsn_text(slot->gap_lsn, lsn));
     problem_add(&all->problems, "slot_gap", PROBLEM_CRITICAL,
                 STR_FORMAT("compare or copy its data again, then run: ttorch slot resolve %.63s", slot->name),
                 "the subscriber of the slot %s can have missed rows: %s", slot->name, why);

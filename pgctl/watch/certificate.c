@@ -111,8 +111,8 @@ static status check_router_names(const struct pgctl *pgctl, const char *chain, s
     char addresses[ROUTER_ADDRESSES_MAX + 16], *rest = addresses;
     if (forms.router_host[0] != '\0' && !pem_covers(chain, forms.router_host))
         return error_set(error, "is not valid for the DNS name %.70s (publish.router_host)", forms.router_host);
-    snprintf(addresses, sizeof addresses, "%s %s", config->publish.router_port != 0 ? "127.0.0.1" : "",
-             pgctl->certificate.router_addresses);
+    STR_SET(addresses, "%s %s", config->publish.router_port != 0 ? "127.0.0.1" : "",
+            pgctl->certificate.router_addresses);
     while ((forms.address = strsep(&rest, " ")) != NULL)
         if (forms.address[0] != '\0' && !pem_covers(chain, router_forms_host(&forms)))
             return error_set(error, "is not valid for %.50s, the host in the URLs of a router",
@@ -317,7 +317,7 @@ static void take_path(struct pgctl *pgctl, const char *value, char path[PATH_MAX
                             : STR_FORMAT("%s/%s", pgctl->config->postgresql.data_directory, value);
     if (strcmp(path, whole) != 0)
         pgctl->certificate.loaded = pgctl->certificate.seen = 0;
-    snprintf(path, PATH_MAX, "%s", whole);
+    str_print(path, PATH_MAX, "%s", whole);
 }
 
 /* Without the cluster's CA, ttorch's own certificate never expires, and nobody renews it. */

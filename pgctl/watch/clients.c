@@ -13,7 +13,6 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -156,8 +155,8 @@ void client_sample_found(struct pgctl *pgctl, const PGresult *result) {
     found->groups_count = 0;
     for (int row = 0; row < PQntuples(result) && row < CLIENT_GROUPS_MAX && !row_is_null(result, row, "role"); row++) {
         struct client_group *group = &found->groups[found->groups_count++];
-        str_shorten(group->address, sizeof group->address, row_text(result, row, "address"));
-        str_shorten(group->role, sizeof group->role, row_text(result, row, "role"));
+        STR_SET(group->address, "%s", row_text(result, row, "address"));
+        STR_SET(group->role, "%s", row_text(result, row, "role"));
         group->lasting = (uint32_t)row_number(result, row, "lasting");
         group->is_script = row_bool(result, row, "is_script");
         char *ports = (char *)row_text(result, row, "ports");
@@ -209,7 +208,7 @@ bool refusal_read(const char *message, char *ret_remedy, size_t size) {
     for (unsigned i = 0; i < sizeof refusals / sizeof *refusals; i++) {
         if (strstr(message, refusals[i].says) == NULL)
             continue;
-        snprintf(ret_remedy, size, "%s", refusals[i].remedy);
+        str_print(ret_remedy, size, "%s", refusals[i].remedy);
         return true;
     }
     return false;
@@ -219,7 +218,7 @@ bool refusal_read(const char *message, char *ret_remedy, size_t size) {
 static struct retry *find_retry(struct retries *retries, const char *name, int length) {
     struct retry found = {.count = 0};
     unsigned at = 0;
-    snprintf(found.role, sizeof found.role, "%.*s", length, name);
+    STR_SET(found.role, "%.*s", length, name);
     while (at + 1 < RETRY_ROLES && strcmp(retries->list[at].role, found.role) != 0)
         at++;
     if (strcmp(retries->list[at].role, found.role) == 0)
@@ -239,10 +238,10 @@ static bool refusal_count_authentication(struct retries *retries, const char *me
         return false;
     struct retry *retry = find_retry(retries, role, length);
     if (strstr(message, "authentication failed for user") != NULL) {
-        snprintf(retry->reason, sizeof retry->reason, "%.119s", message);
+        STR_SET(retry->reason, "%.119s", message);
         retry->count++;
         (*logins)++;
-        snprintf(ret_reason, size, "%s", retry->reason);
+        str_print(ret_reason, size, "%s", retry->reason);
         return true;
     }
     /* The message ends with "SSL encryption" or "no encryption", in the server's language. */
@@ -350,7 +349,7 @@ static void count_refusal(struct clients_counts *counts, const char *message, co
         refusal_read(counts->refusal, counts->remedy, sizeof counts->remedy);
     } else if (refusal_read(english, counts->remedy, sizeof counts->remedy)) {
         counts->refused++;
-        snprintf(counts->refusal, sizeof counts->refusal, "%.119s", english);
+        STR_SET(counts->refusal, "%.119s", english);
     }
 }
 
@@ -360,7 +359,7 @@ static void count_error(struct clients_counts *counts, const char *message, cons
     if (str_starts_with(message, "requested WAL segment "))
         return;
     counts->errors++;
-    snprintf(counts->error, sizeof counts->error, "%.119s", language->error_word == NULL ? message : "");
+    STR_SET(counts->error, "%.119s", language->error_word == NULL ? message : "");
     redact_client_error(counts->error);
 }
 
@@ -427,7 +426,7 @@ static void read_log(struct pgctl *pgctl, const PGresult *result, struct clients
     log->must_reopen = obstacle == ENOENT || (former != 0 && former != log->tail.inode);
     log->format = reading.format;
     const char *directory = dirname(STR_FORMAT("%s", reading.path));
-    str_shorten(pgctl->facts.clients.log_directory, sizeof pgctl->facts.clients.log_directory, directory);
+    STR_SET(pgctl->facts.clients.log_directory, "%s", directory);
     if (obstacle == ENOENT) /* the collector does not create its directory again */
         (void)path_create_directory(directory, 0700);
     if (!reaches_file(destination))
@@ -482,7 +481,7 @@ static void print_move_back(const struct pgctl *pgctl, char *sql, size_t size) {
     if (pgctl->facts.server != SERVER_PRIMARY || after_ms == 0)
         return;
     if (has_replica(pgctl))
-        snprintf(readers, sizeof readers, READERS_OR, after_ms);
+        STR_SET(readers, READERS_OR, after_ms);
     if (was_standby || readers[0] != '\0')
         append_column(sql, size, "moved",
                       CLIENTS_MOVE_BACK_SQL(
@@ -780,7 +779,7 @@ void clients_found(struct pgctl *pgctl, const PGresult *result) {
     judge_prepared(pgctl, result);
     read_slots(pgctl->facts.slots, row_text(result, 0, "slots"));
     found->long_writer = (uint32_t)row_number(result, 0, "long_writer");
-    snprintf(found->long_work, sizeof found->long_work, "%s", row_text(result, 0, "long_work"));
+    STR_SET(found->long_work, "%s", row_text(result, 0, "long_work"));
     if (PQfnumber(result, "silent") >= 0 && row_number(result, 0, "silent") > 0)
         pgctl_notice(pgctl, "ended %s session%s of clients whose hosts do not answer", row_text(result, 0, "silent"),
                      plural(row_number(result, 0, "silent")));

@@ -121,7 +121,7 @@ static void on_database_found(void *user, const PGresult *result, not_used const
     if (result != NULL && PQntuples(result) > 0) {
         recount->database_oid = (uint32_t)row_number(result, 0, "oid");
         recount->table_oid = 0;
-        snprintf(recount->database, sizeof recount->database, "%s", row_text(result, 0, "name"));
+        STR_SET(recount->database, "%s", row_text(result, 0, "name"));
         rest(pgctl, 0);
     } else if (result != NULL && !recount->has_skipped) {
         recount_stop(pgctl);

@@ -2,7 +2,6 @@
  * such a standby streams, and would be a primary that nobody can follow. */
 #include <errno.h>
 #include <poll.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

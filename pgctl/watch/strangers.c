@@ -1,6 +1,5 @@
 #include "pgctl/watch/strangers.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/names.h"
@@ -29,7 +28,7 @@ void strangers_end_soon(struct pgctl *pgctl, const char *host) {
     if (host != NULL)
         add_host(keeper->strangers, sizeof keeper->strangers, keeper, host);
     else
-        snprintf(keeper->strangers, sizeof keeper->strangers, ",0.0.0.0/0,::/0");
+        STR_SET(keeper->strangers, ",0.0.0.0/0,::/0");
     keeper->strangers_end_at = time_now() + msec(SETTLES_MS);
     keeper->ends_strangers = false;
 }

@@ -18,7 +18,7 @@ const char unwaited_sql[] = UNWAITED_SERVER_SQL;
 
 /* A command that is cut off would do something else. */
 static void copy_remedy(char *to, size_t size, const char *remedy) {
-    snprintf(to, size, "%s", strlen(remedy) < size ? remedy : SEE_THE_MANUAL);
+    str_print(to, size, "%s", strlen(remedy) < size ? remedy : SEE_THE_MANUAL);
 }
 
 /* Adds to a list for people, which ends with "..." if there is no room for more. */
@@ -33,7 +33,7 @@ static void add_to_list(char *list, size_t size, const char *name, unsigned coun
     if (length + (size_t)more + sizeof ", ..." <= size)
         memcpy(list + length, item, (size_t)more + 1);
     else
-        snprintf(list + length, size - length, "%s...", length > 0 ? ", " : "");
+        str_print(list + length, size - length, "%s...", length > 0 ? ", " : "");
 }
 
 static void update_facts(struct pgctl *pgctl) {
@@ -58,7 +58,7 @@ static void search_next(struct pgctl *pgctl);
 
 static void read_finding(struct finding *finding, const PGresult *result, const char *count, const char *name) {
     finding->count = (unsigned)row_number(result, 0, count);
-    snprintf(finding->name, sizeof finding->name, "%s", row_text(result, 0, name));
+    STR_SET(finding->name, "%s", row_text(result, 0, name));
 }
 
 /* A database that cannot be searched keeps what was found last. It is not tried again sooner than others: if its
@@ -119,7 +119,7 @@ static void list_databases(struct unwaited *unwaited, const PGresult *found) {
         if (strcmp(row_text(found, row, "kind"), "database") != 0)
             continue;
         struct searched_database *database = &list[count++];
-        snprintf(database->name, sizeof database->name, "%s", row_text(found, row, "name"));
+        STR_SET(database->name, "%s", row_text(found, row, "name"));
         for (unsigned i = 0; i < unwaited->count; i++)
             if (strcmp(unwaited->databases[i].name, database->name) == 0)
                 *database = unwaited->databases[i];

@@ -73,7 +73,7 @@ void kept_end(struct session *session, const char *why) {
         "%s: %s",
         session->is_logged_in ? "ttorch-router could not move this session" : "ttorch-router could not log in", why);
     session->all->kept_common->ended++;
-    str_shorten(session->all->kept_common->last_end, ERROR_TEXT_MAX, text);
+    str_print(session->all->kept_common->last_end, ERROR_TEXT_MAX, "%s", text);
     if (kept->answer_left == 0)
         buffer_add(&kept->to_client, packet,
                    packet_make_error(packet, session->is_logged_in ? "57P01" : "08004", text));

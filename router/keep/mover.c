@@ -193,7 +193,7 @@ static void review(struct mover *mover) {
             review_session(session);
     }
     tell_members(mover);
-    if (mover->sessions->holds_kept)
+    if (mover->may_restart != NULL && mover->sessions->holds_kept)
         restart_if_possible(mover);
 }
 
@@ -208,7 +208,7 @@ static void on_tick(uv_timer_t *timer) {
 void mover_take_routes(struct mover *mover, const Routes *routes, const char *certificate_name) {
     mover->common.trust.tls = client_tls_read(routes->options);
     mover->common.trust.roots = routes->roots;
-    str_shorten(mover->common.trust.name, sizeof mover->common.trust.name, certificate_name);
+    STR_SET(mover->common.trust.name, "%s", certificate_name);
     mover->common.can_keep = router_can_keep(routes->options);
     review(mover);
 }
@@ -237,7 +237,7 @@ void mover_report(const struct mover *mover, RouterReport *report) {
         }
         report->obstacles[kept->track.obstacle != OBSTACLE_NONE ? kept->track.obstacle : kept->obstacle]++;
         if (kept->state.blocker.length > 0)
-            str_shorten(report->blocker, sizeof report->blocker, buffer_text(&kept->state.blocker));
+            STR_SET(report->blocker, "%s", buffer_text(&kept->state.blocker));
     }
 }
 

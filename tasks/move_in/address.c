@@ -1,7 +1,6 @@
 #include "tasks/move_in/address.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/names.h"
 #include "base/str.h"
@@ -36,11 +35,10 @@ static status read_hosts(struct source_address *address, const PQconninfoOption 
         if (address->count == SOURCE_HOSTS_MAX)
             return error_set(error, "the source can have at most %d hosts", SOURCE_HOSTS_MAX);
         struct source_host *host = &address->hosts[address->count++];
-        snprintf(host->name, sizeof host->name, "%s", name);
-        snprintf(host->port, sizeof host->port, "%.5s", *port != '\0' ? port : "5432");
+        STR_SET(host->name, "%s", name);
+        STR_SET(host->port, "%.5s", *port != '\0' ? port : "5432");
         host_place(host->text, sizeof host->text, name, (unsigned)atoi(host->port));
-        str_append(address->source.hosts, sizeof address->source.hosts, "%s%s", address->count > 1 ? ", " : "",
-                   host->text);
+        STR_ADD(address->source.hosts, "%s%s", address->count > 1 ? ", " : "", host->text);
     }
     return has_one_port || ports == NULL ? OK : error_set_hint(error, EXAMPLE, "the source has more ports than hosts");
 }
@@ -63,8 +61,8 @@ static status add_option(struct source_address *address, const PQconninfoOption 
     if (is_file && *value != '/' && strcmp(value, "system") != 0)
         return error_set(error, "%s of the source must be an absolute path, which every member has", keyword);
     if (is_file && *value == '/')
-        snprintf(address->files[(*files)++], sizeof *address->files, "%s", value);
-    str_append(address->source.conninfo, sizeof address->source.conninfo, "%s='%s' ", keyword, value);
+        str_print(address->files[(*files)++], sizeof *address->files, "%s", value);
+    STR_ADD(address->source.conninfo, "%s='%s' ", keyword, value);
     return OK;
 }
 
@@ -83,17 +81,17 @@ static status read_options(struct source_address *address, const PQconninfoOptio
         if (option->val != NULL && *option->val != '\0' && add_option(address, option, &files, error) == FAILED)
             return FAILED;
     if (find_value(options, "sslrootcert", NULL) == NULL)
-        str_append(source->conninfo, sizeof source->conninfo, "sslrootcert='" NO_FILE "' ");
+        STR_ADD(source->conninfo, "sslrootcert='" NO_FILE "' ");
     if (find_value(options, "sslcert", NULL) == NULL)
-        str_append(source->conninfo, sizeof source->conninfo, "sslcert='" NO_FILE "' ");
-    str_append(source->conninfo, sizeof source->conninfo, "dbname='%s' target_session_attrs=primary", database);
+        STR_ADD(source->conninfo, "sslcert='" NO_FILE "' ");
+    STR_ADD(source->conninfo, "dbname='%s' target_session_attrs=primary", database);
     if (strlen(source->conninfo) == sizeof source->conninfo - 1 || strpbrk(database, "'\\\r\n") != NULL)
         return error_set(error, "the connection string of the source is too long, or its dbname has a quote");
     if (strlen(password) >= sizeof source->password || strpbrk(password, "\r\n") != NULL)
         return error_set(error, "the password of the source must be one line of at most 255 bytes");
-    snprintf(source->password, sizeof source->password, "%s", password);
-    snprintf(address->user, sizeof address->user, "%s", find_value(options, "user", ""));
-    snprintf(address->database, sizeof address->database, "%s", database);
+    STR_SET(source->password, "%s", password);
+    STR_SET(address->user, "%s", find_value(options, "user", ""));
+    STR_SET(address->database, "%s", database);
     return OK;
 }
 
@@ -127,7 +125,7 @@ PGconn *address_connect(const struct source_address *address, const struct sourc
 
 const char *address_error(const PGconn *connection, char *buffer, size_t size) {
     const char *text = log_skip_introduction(PQerrorMessage(connection));
-    snprintf(buffer, size, "%.*s", (int)strcspn(text, "\n"), text);
+    str_print(buffer, size, "%.*s", (int)strcspn(text, "\n"), text);
     text_clean(buffer);
     return buffer;
 }

@@ -1,7 +1,6 @@
 #include "tasks/move_in/copy_settings.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -80,9 +79,9 @@ static status write_rules(PGconn *connection, const char *directory, const char 
 
 static void print_need(FILE *out, enum need_kind kind, const char *name, const char *state, const char *user) {
     struct need need = {.kind = kind};
-    snprintf(need.name, sizeof need.name, "%s", name);
-    snprintf(need.state, sizeof need.state, "%s", state);
-    snprintf(need.user, sizeof need.user, "%s", user);
+    STR_SET(need.name, "%s", name);
+    STR_SET(need.state, "%s", state);
+    STR_SET(need.user, "%s", user);
     need_print(out, &need);
 }
 
@@ -143,7 +142,7 @@ static status remove_leftovers(const char *directory, struct error *error) {
 
 int copy_settings_into(const char *directory) {
     static struct source_address address;
-    char conninfo[sizeof address.source.conninfo + 1], passfile[PATH_MAX_LENGTH + 32];
+    static char conninfo[sizeof address.source.conninfo + 1], passfile[PATH_MAX_LENGTH + 32];
     struct error error;
     if (fgets(conninfo, sizeof conninfo, stdin) == NULL || fgets(passfile, sizeof passfile, stdin) == NULL ||
         !file_exists(STR_FORMAT("%s/" PG_BACKUP_LABEL, directory)))

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <netdb.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 
 #include "base/file.h"
@@ -34,7 +33,7 @@ static void note_state(struct look *look, SourceState state, const struct source
     if (state <= look->found.state)
         return;
     look->found.state = state;
-    snprintf(look->found.reason, sizeof look->found.reason, "%.60s %.128s", host->text, what);
+    STR_SET(look->found.reason, "%.60s %.128s", host->text, what);
 }
 
 /* libpq does not tell a refused connection from other failures. Returns 0 or errno. */

@@ -2,7 +2,6 @@
 
 #include <gnu/libc-version.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -45,12 +44,12 @@ static PGconn *log_in(struct source_check *check, const struct source_host *host
     PGconn *connection = address_connect(address, host, NULL, false);
     const char *typed = PQconnectionNeedsPassword(connection) ? check->dialog->ask_password(address->user) : NULL;
     if (typed != NULL) {
-        snprintf(password, sizeof address->source.password, "%s", typed);
+        str_print(password, sizeof address->source.password, "%s", typed);
         PQfinish(connection);
         connection = address_connect(address, host, NULL, false);
     }
     if (PQstatus(connection) == CONNECTION_OK && *password == '\0')
-        snprintf(password, sizeof address->source.password, "%s", PQpass(connection));
+        str_print(password, sizeof address->source.password, "%s", PQpass(connection));
     return connection;
 }
 
@@ -124,7 +123,7 @@ static void check_host(struct source_check *check, const struct source_host *hos
         } else if (!row_bool(row, 0, "is_standby")) {
             check->primary = connection;
             connection = NULL;
-            snprintf(check->primary_host, sizeof check->primary_host, "%s", host->text);
+            STR_SET(check->primary_host, "%s", host->text);
             check_rights(check, row);
         }
     }
@@ -150,7 +149,7 @@ status source_check_begin(struct source_check *ret_check, const char *conninfo, 
     if (ret_check->primary == NULL && ret_check->faults == 0)
         FAULT(ret_check, "List all of its hosts, such as host=db1,db2.", "no host of the source is a primary");
     require(getrandom(&tag, sizeof tag, 0) == sizeof tag);
-    snprintf(address->source.slot_prefix, sizeof address->source.slot_prefix, "move_%06x_", tag & 0xffffff);
+    STR_SET(address->source.slot_prefix, "move_%06x_", tag & 0xffffff);
     address->source.server_version = (uint32_t)PQserverVersion(ret_check->primary);
     return ret_check->faults == 0 ? OK : FAILED;
 }
@@ -173,7 +172,7 @@ static void check_room(struct source_check *check) {
     if (row_is_null(row, 0, "superuser"))
         FAULT(check, "Create one there.", "the source has no superuser that can log in, which ttorchd needs");
     check->is_logical = row_bool(row, 0, "is_logical");
-    snprintf(check->superuser, sizeof check->superuser, "%s", row_text(row, 0, "superuser"));
+    STR_SET(check->superuser, "%s", row_text(row, 0, "superuser"));
 }
 
 /* The copy replays CREATE TABLESPACE, and is cloned, with the source's paths. */

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/memory.h"
@@ -63,7 +62,7 @@ status databases_list(struct databases *databases, const struct pg_server *live,
     databases->count = (unsigned)PQntuples(rows);
     databases->list = memory_zeroed(databases->count * sizeof *databases->list);
     for (unsigned i = 0; i < databases->count; i++) {
-        snprintf(databases->list[i].name, sizeof databases->list[i].name, "%s", row_text(rows, (int)i, "datname"));
+        STR_SET(databases->list[i].name, "%s", row_text(rows, (int)i, "datname"));
         databases->list[i].oid = (uint32_t)row_number(rows, (int)i, "oid");
     }
     return OK;

@@ -1,7 +1,6 @@
 #include "tasks/upgrade/task.h"
 
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 
@@ -12,7 +11,7 @@
 static void find_server(const struct config *config, unsigned major, struct pg_server *server) {
     server->major = major;
     server->user = config->postgresql.superuser;
-    snprintf(server->socket_directory, sizeof server->socket_directory, "%s", config->postgresql.socket_directory);
+    STR_SET(server->socket_directory, "%s", config->postgresql.socket_directory);
     if (side_find_programs(config, major, server->programs, NULL) != OK)
         server->programs[0] = '\0';
 }
@@ -21,12 +20,12 @@ void task_find_servers(struct task *task) {
     const struct config *config = task->config;
     find_server(config, task->order.live_major, &task->live);
     task->live.port = config->postgresql.port;
-    snprintf(task->live.data_directory, sizeof task->live.data_directory, "%s", config->postgresql.data_directory);
+    STR_SET(task->live.data_directory, "%s", config->postgresql.data_directory);
     find_server(config, task->order.side_major, &task->side);
     task->side.port = task->order.keeper.port;
     side_path(config, SIDE_DATA, task->side.data_directory);
     /* Clients look for sockets where the live server has its own, and members can share that directory. */
-    snprintf(task->side.socket_directory, sizeof task->side.socket_directory, "%s", config->runtime_directory);
+    STR_SET(task->side.socket_directory, "%s", config->runtime_directory);
 }
 
 void task_tell(struct task *task, TaskState state) {
@@ -58,8 +57,8 @@ void task_add_finding(struct task *task, const struct error *error) {
         return;
     }
     Finding *finding = &report->findings[report->findings_count++];
-    str_shorten(finding->text, sizeof finding->text, error->text);
-    str_shorten(finding->remedy, sizeof finding->remedy, error->hint);
+    STR_SET(finding->text, "%s", error->text);
+    STR_SET(finding->remedy, "%s", error->hint);
 }
 
 status task_break(struct task *task) {

@@ -47,6 +47,7 @@ LIBRARIES = {  # header: the folders that may know it
 # postgres/files/ is a layer of its own: above the rest of base/, and below base/platform/ and net/.
 FILES = "lib/postgres/files/"
 USE_FILES = ("lib/base/platform/", "lib/net/")  # in addition to the folders that may include all of postgres/
+PRIVATE, SHARED_STATE = ("pgctl/space/", "pgctl/rehearsal/", "pgctl/subscribers/"), "pgctl/state/internal.h"
 GENERATED = {"ttorch.pb.h": "model", "peer.pb.h": "net", "router.pb.h": "net", "consensus.pb.h": "raft",
              "handover.pb.h": "router"}
 INCLUDE = re.compile(r'^\s*#\s*include\s+(?:"([^"]+)"|<([^>]+)>)', re.MULTILINE)
@@ -92,12 +93,28 @@ def wrong_libraries(found, folder, pattern):
             if not quoted and re.fullmatch(pattern, header)]
 
 
+def find_shared_state(root):
+    """Also through other headers."""
+    for folder in PRIVATE:
+        waiting, seen = [str(path.relative_to(root)) for path in (root / folder).glob("*.c")], set()
+        if not waiting:
+            yield f"{folder} has no file"
+        while waiting:
+            name = waiting.pop()
+            headers = {own for own, _ in INCLUDE.findall((root / name).read_text(encoding="utf-8")) if (root / own).is_file()}
+            if SHARED_STATE in headers:
+                yield f"{name}: {folder} must include pgctl/state/services.h instead of {SHARED_STATE}"
+            waiting += headers - seen
+            seen |= headers
+
+
 def main(root):
     found = {folder: list(includes(root, folder)) for folder in ARROWS}
     cases = [(f"{folder} includes only what it may", wrong_arrows(found[folder], folder)) for folder in ARROWS]
     cases += [(f"who knows {pattern}", [line for folder in ARROWS for line in wrong_libraries(found[folder], folder, pattern)])
               for pattern in LIBRARIES]
     cases.append((f"{FILES} needs only base/", wrong_in_files(found["postgres"])))
+    cases.append(("parts with private state do not see that of pgctl", list(find_shared_state(root))))
     built = {str(path.parent.relative_to(root)) for pattern in ("*", "lib/*", "daemon/*", "tasks/*")
              for path in root.glob(f"{pattern}/meson.build")}
     cases.append(("every folder is in the table", sorted(built ^ {*(FOLDERS[folder] for folder in ARROWS), "docs", "tests"})))

@@ -18,6 +18,8 @@ from tap import Skip, report
 PYTHON = "/usr/bin/python3"  # Debian's, which has flake8
 NOT_OURS = ("tests/fuzz/corpus/", "tests/sim/stories/")  # inputs that were recorded, and output
 TIDY_BATCH = 20  # files for one process: its start takes nearly as long as a file
+ANALYZER_STEPS = 20000  # for each function; clang's default of 225,000 is too slow for CI
+LEAK = re.compile(r"Potential (memory )?leak")  # the analyzer does not see that auto_free frees; the unit tests have LeakSanitizer
 FORMAT_VERSION = "14."  # others lay out some files differently
 
 
@@ -94,14 +96,22 @@ def check_compiled(sources):
     return [f"{name}: no target of meson compiles it" for name, entry in sources.units.items() if entry is None]
 
 
+def run_tidy(names, scratch, root):
+    """The analyzer reads only the product: it does not know that a failed assertion of cmocka ends the test."""
+    flags = ("-Wno-unknown-warning-option", "-Wno-error", "-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={ANALYZER_STEPS}")
+    done = subprocess.run(["clang-tidy", "--quiet", "-p", scratch, *(["--checks=-clang-analyzer-*"] * names[0].startswith("tests/")),
+                           *(f"--extra-arg={flag}" for flag in flags), *names], capture_output=True, text=True, check=False, cwd=root)
+    if done.returncode != 0:
+        return [f"{done.stdout}{done.stderr}".strip()]
+    return [finding for finding in re.findall(r".*: warning: .*\[clang-analyzer-.*", done.stdout) if not LEAK.search(finding)]
+
+
 def check_tidy(sources, scratch):
-    """The checks that can fail. The analyzer's cannot, and take twenty times as long: ./dev lint shows them."""
     database = scratch / "compile_commands.json"
     database.write_text(json.dumps([entry for entry in sources.units.values() if entry]), encoding="utf-8")
-    names = [name for name, entry in sources.units.items() if entry]
-    return check_each(lambda batch: run("clang-tidy", "--quiet", "-p", scratch, "--checks=-clang-analyzer-*",
-                                        "--extra-arg=-Wno-unknown-warning-option", "--extra-arg=-Wno-error", *batch, cwd=sources.root),
-                      [names[first:first + TIDY_BATCH] for first in range(0, len(names), TIDY_BATCH)])
+    groups = ([name for name, entry in sources.units.items() if entry and name.startswith("tests/") == is_test] for is_test in (0, 1))
+    return check_each(lambda batch: run_tidy(batch, scratch, sources.root),
+                      [names[first:first + TIDY_BATCH] for names in groups for first in range(0, len(names), TIDY_BATCH)])
 
 
 def check_shell(sources):

@@ -15,7 +15,7 @@ test('one_worker', system_python, args: [files('one_worker.py'), meson.project_s
      suite: 'checks')
 test('one_process', system_python, args: [files('one_process.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
-foreach name : ['limits', 'one_entry', 'one_launcher', 'one_libpq', 'one_log', 'one_privilege']
+foreach name : ['limits', 'one_copy', 'one_entry', 'one_launcher', 'one_libpq', 'one_log', 'one_privilege']
   test(name, system_python, args: [files(name + '.py'), meson.project_source_root()], protocol: 'tap', suite: 'checks')
 endforeach
 test('one_meaning', system_python, args: [files('one_meaning.py'), meson.project_source_root()], protocol: 'tap',

@@ -1,8 +1,12 @@
 /* The invariants of docs/SIMULATOR.md, checked at the moments when they could break. */
+#include <pb_encode.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/checksum.h"
+#include "base/panic.h"
+#include "model/codec.h"
 #include "model/jobs.h"
 #include "model/judge.h"
 #include "orchestrator/state/voter.h"
@@ -848,6 +852,14 @@ void check_operation(struct world *world, unsigned member, const struct operatio
 
 /* ---- I6: the same topology everywhere ---- */
 
+#ifdef __clang__ /* which leaves the padding of a compound literal undefined, so only the fields can count */
+uint64_t topology_hash(const Topology *topology) {
+    static uint8_t bytes[SNAPSHOT_BYTES_MAX];
+    pb_ostream_t stream = pb_ostream_from_buffer(bytes, sizeof bytes);
+    require(pb_encode(&stream, Topology_fields, topology));
+    return crc32_update(0, bytes, stream.bytes_written);
+}
+#else
 /* In four lanes at once: nothing is done here more often. */
 uint64_t topology_hash(const Topology *topology) {
     const unsigned char *bytes = (const unsigned char *)topology;
@@ -868,6 +880,7 @@ uint64_t topology_hash(const Topology *topology) {
         hash = (hash ^ lanes[lane] ^ lanes[lane] >> 29 ^ words[lane]) * 0x9E3779B97F4A7C15ull;
     return hash;
 }
+#endif
 
 void check_applied(struct world *world, unsigned member) {
     const struct modelled_member *self = &world->members[member];

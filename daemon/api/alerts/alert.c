@@ -1,8 +1,5 @@
 #include "daemon/api/alerts/alert.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "base/str.h"
 #include "daemon/publish/json.h"
 #include "model/apply/failover_list.h"
@@ -46,9 +43,9 @@ json_t *alert_json(const struct alert *alert) {
 const char *failover_describe(const Failover *failover, char ret_text[static REASON_MAX_LENGTH + 1]) {
     const size_t size = REASON_MAX_LENGTH + 1;
     if (strcmp(failover->from, failover->to) == 0)
-        snprintf(ret_text, size, "a failover back to %s", failover->to);
+        str_print(ret_text, size, "a failover back to %s", failover->to);
     else
-        snprintf(ret_text, size, "a failover from %s to %s", failover->from, failover->to);
+        str_print(ret_text, size, "a failover from %s to %s", failover->from, failover->to);
     bool has_duration = failover->duration_ms != DURATION_UNKNOWN;
     str_append(ret_text, size, "%s ",
                has_duration ? STR_FORMAT(" took %.1f s, and", (double)failover->duration_ms / 1000) : "");
@@ -60,6 +57,6 @@ const char *failover_describe(const Failover *failover, char ret_text[static REA
                    failover->has_every_commit ? "lost no acknowledged commit" : "may have lost commits");
     char why[sizeof failover->why - 1]; /* a reason that fills its field was cut, and then ends with dots */
     size_t room = size - strlen(ret_text) - strlen(" ()");
-    str_append(ret_text, size, " (%s)", str_shorten(why, room < sizeof why ? room : sizeof why, failover->why));
+    str_append(ret_text, size, " (%s)", str_print(why, room < sizeof why ? room : sizeof why, "%s", failover->why));
     return ret_text;
 }

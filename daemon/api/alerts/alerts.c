@@ -2,8 +2,6 @@
 #include "daemon/api/alerts/alerts.h"
 
 #include <limits.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "base/period.h"
 #include "base/str.h"
@@ -298,7 +296,7 @@ static void track_new_failovers(struct alerts *alerts, const struct view *view, 
                               .severity = failover->has_every_commit ? SEVERITY_WARNING : SEVERITY_CRITICAL,
                               .role = ROLE_FAILOVER,
                               .epoch = failover->epoch};
-        snprintf(alert.member, sizeof alert.member, "%s", failover->from);
+        STR_SET(alert.member, "%s", failover->from);
         failover_describe(failover, alert.text);
         if (failover->lost_bytes > 0 || failover->loss_unknown) /* a pager must have the time to wake somebody */
             alert.hold_ms = period_ms(PERIOD_ALERT_MAINTENANCE);
@@ -352,7 +350,7 @@ static bool awaits_delivery(const struct alerts *alerts, const struct tracked_al
 static void note_maintenance(const struct view *view, struct alert *alert) {
     const Member *member = topology_member_named(view->topology, alert->member);
     if (member != NULL && alert->role != ROLE_FAILOVER && topology_maintained(view->topology, member->id) != NULL)
-        snprintf(alert->text, sizeof alert->text, "%s is in maintenance, so ttorch does not watch it", member->name);
+        STR_SET(alert->text, "%s is in maintenance, so ttorch does not watch it", member->name);
 }
 
 static void update_state(const struct alerts *alerts, struct tracked_alert *tracked, const struct view *view,

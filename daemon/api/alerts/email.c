@@ -42,16 +42,14 @@ static const char *choose_sender(const struct config_email *email) {
         return email->from;
     if (mailbox_is_valid(email->user))
         return email->user;
-    snprintf(own, sizeof own, "ttorch@%s",
-             uname(&host) == 0 && host_is_name(host.nodename) ? host.nodename : "localhost");
-    return own;
+    return STR_SET(own, "ttorch@%s", uname(&host) == 0 && host_is_name(host.nodename) ? host.nodename : "localhost");
 }
 
 void email_options(const struct config_email *email, char ret_options[static EMAIL_OPTIONS_MAX]) {
-    snprintf(ret_options, EMAIL_OPTIONS_MAX,
-             "server=%s\ntls=%s\nca_file=%s\nfrom=%s\nto=%s\nuser=%s\npassword_file=%s\n", email->server,
-             needs_tls(email) ? "required" : "", email->ca_file, choose_sender(email), email->to, email->user,
-             email->password_file);
+    str_print(ret_options, EMAIL_OPTIONS_MAX,
+              "server=%s\ntls=%s\nca_file=%s\nfrom=%s\nto=%s\nuser=%s\npassword_file=%s\n", email->server,
+              needs_tls(email) ? "required" : "", email->ca_file, choose_sender(email), email->to, email->user,
+              email->password_file);
 }
 
 /* ---- the message ---- */
@@ -131,13 +129,11 @@ static void print_headers(FILE *out, const struct config *config, uint64_t wall_
 char *email_message(const struct alert_message *message, uint64_t wall_ms) {
     auto_free char *headline = make_headline(message), *body = webhook_text(message);
     char *text = NULL, subject[SUBJECT_SIZE];
-    FILE *out = headline != NULL && body != NULL ? STR_STREAM(&text) : NULL;
-    if (out != NULL) {
-        print_headers(out, message->config, wall_ms);
-        print_subject(out, str_shorten(subject, sizeof subject, headline));
-        fputs("\r\n", out);
-        print_body(out, body);
-        fclose(out);
-    }
+    FILE *out = STR_STREAM_REQUIRED(&text);
+    print_headers(out, message->config, wall_ms);
+    print_subject(out, STR_SET(subject, "%s", headline));
+    fputs("\r\n", out);
+    print_body(out, body);
+    fclose(out);
     return text;
 }

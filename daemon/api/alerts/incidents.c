@@ -1,8 +1,6 @@
 #include "daemon/api/alerts/incidents.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/memory.h"
@@ -32,9 +30,9 @@ static void read_former_line(struct alerts *alerts, const char *line, uint64_t n
     if (line[length] != '/')
         return;
     const char *member = line + length + 1;
-    snprintf(alert.kind, sizeof alert.kind, "%.*s", (int)length, line);
-    snprintf(alert.member, sizeof alert.member, "%.*s", (int)strcspn(member, "\n"), member);
-    snprintf(alert.text, sizeof alert.text, "the alert %s from before ttorchd's start", alert.kind);
+    STR_SET(alert.kind, "%.*s", (int)length, line);
+    STR_SET(alert.member, "%.*s", (int)strcspn(member, "\n"), member);
+    STR_SET(alert.text, "the alert %s from before ttorchd's start", alert.kind);
     alerts_inherit(alerts, &alert, told, now_ms);
 }
 
@@ -60,10 +58,10 @@ static void read_row(struct alerts *alerts, json_t *row, uint64_t now_ms) {
     if (json_unpack(row, "{s:s, s:s, s:s, s:s}", "kind", &kind, "member", &member, "text", &text, "remedy", &remedy) !=
         0)
         return;
-    snprintf(alert.kind, sizeof alert.kind, "%s", kind);
-    snprintf(alert.member, sizeof alert.member, "%s", member);
-    snprintf(alert.text, sizeof alert.text, "%s", text);
-    snprintf(alert.remedy, sizeof alert.remedy, "%s", remedy);
+    STR_SET(alert.kind, "%s", kind);
+    STR_SET(alert.member, "%s", member);
+    STR_SET(alert.text, "%s", text);
+    STR_SET(alert.remedy, "%s", remedy);
     const json_t *names_host = json_object_get(row, "names_host");
     alert.names_host =
         names_host != NULL ? json_is_true(names_host) : convert_former_remedy(remedy) == REMEDY_AT_NAMED_HOST;

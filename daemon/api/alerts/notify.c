@@ -1,6 +1,5 @@
 #include "daemon/api/alerts/notify.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
@@ -105,7 +104,7 @@ static void send_test(struct notify *notify, enum alert_way number, const struct
     struct way *way = &notify->ways[number];
     struct alert alert = {.kind = "test", .severity = SEVERITY_WARNING};
     const struct alert_news news = {.alert = &alert, .started = way->wants_test, .ended = !way->wants_test};
-    snprintf(alert.text, sizeof alert.text, "this is a test from %s", view->name);
+    STR_SET(alert.text, "this is a test from %s", view->name);
     bool opens = news.started && format_of(notify, number) == CONFIG_ALERTS_PAGERDUTY;
     way->test_ends_ms = opens ? uv_now(notify->loop) + ALERT_END_MS : 0;
     way->wants_test = false;
@@ -220,8 +219,8 @@ static void take_receiver(struct way *way, const char *url, const char *settings
     bool has_changed = strcmp(way->settings, settings) != 0;
     way->is_outdated |= has_changed;
     way->has_new_receiver |= has_changed && way->hook != NULL; /* not when ttorchd starts */
-    str_shorten(way->settings, sizeof way->settings, settings);
-    redact_text(str_shorten(way->path, sizeof way->path, url));
+    STR_SET(way->settings, "%s", settings);
+    redact_text(STR_SET(way->path, "%s", url));
 }
 
 static void take_settings(struct way *ways, const struct config *config) {
@@ -229,7 +228,7 @@ static void take_settings(struct way *ways, const struct config *config) {
     char options[EMAIL_OPTIONS_MAX] = "";
     if (email->to[0] != '\0' && email_find_fault(email) == NULL) /* a retry must not use faulty settings either */
         email_options(email, options);
-    str_shorten(ways[ALERT_BY_COMMAND].path, sizeof ways->path, config->alerts.command);
+    str_print(ways[ALERT_BY_COMMAND].path, sizeof ways->path, "%s", config->alerts.command);
     take_receiver(&ways[ALERT_BY_WEBHOOK], config->alerts.webhook,
                   STR_FORMAT("%s %d %s", config->alerts.webhook, config->alerts.format, config->alerts.key));
     take_receiver(&ways[ALERT_BY_EMAIL], email->to[0] != '\0' ? email->server : "", options);

@@ -96,9 +96,7 @@ static json_t *make_line(const struct alert_message *message, unsigned number) {
 static char *join_lines(const struct alert_message *message, const char *fence, const char *special,
                         const char *const *instead) {
     char *text = NULL;
-    FILE *out = STR_STREAM(&text);
-    if (out == NULL)
-        return NULL;
+    FILE *out = STR_STREAM_REQUIRED(&text);
     fputs(fence, out);
     for (unsigned i = 0; i < message->count; i++) {
         json_auto_t *line = make_line(message, i);
@@ -218,8 +216,8 @@ static void print_discord_url(const char *url, char *ret_options) {
     if (strncmp(query - suffix, "/slack", suffix) == 0)
         length -= suffix;
     const char *wait = *query == '\0' ? "?wait=true" : "&wait=true";
-    snprintf(ret_options, WEBHOOK_OPTIONS_MAX, "url = \"%.*s%s%s\"\n", (int)length, url, query,
-             strstr(query, "wait=") == NULL ? wait : "");
+    str_print(ret_options, WEBHOOK_OPTIONS_MAX, "url = \"%.*s%s%s\"\n", (int)length, url, query,
+              strstr(query, "wait=") == NULL ? wait : "");
 }
 
 static void add_ntfy_headers(const struct alert_message *message, char *options) {
@@ -243,7 +241,7 @@ void webhook_options(const struct alert_message *message, char ret_options[stati
     if (format == CONFIG_ALERTS_DISCORD && recognise_format(url) == format)
         print_discord_url(url, ret_options);
     else
-        snprintf(ret_options, WEBHOOK_OPTIONS_MAX, "url = \"%s\"\n", url);
+        str_print(ret_options, WEBHOOK_OPTIONS_MAX, "url = \"%s\"\n", url);
     str_append(ret_options, WEBHOOK_OPTIONS_MAX, "header = \"Content-Type: %s\"\n",
                format == CONFIG_ALERTS_NTFY ? "text/plain; charset=utf-8" : "application/json");
     if (format == CONFIG_ALERTS_NTFY)

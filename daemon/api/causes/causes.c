@@ -2,8 +2,6 @@
  * none. Chains end at their first cause: a slow disk explains the lag, and so all that the lag explains. */
 #include "daemon/api/causes/causes.h"
 
-#include <string.h>
-
 #include "base/str.h"
 #include "model/sites.h"
 

@@ -1,8 +1,5 @@
 #include "daemon/api/causes/report.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "base/controls.h"
 #include "base/str.h"
 
@@ -35,9 +32,9 @@ struct alert *condition_add(struct conditions *found, const struct condition_kin
                         .is_quiet = kind->delay == PERIOD_NONE,
                         .role = kind->role,
                         .delay_ms = period_ms(kind->delay)};
-    snprintf(row.kind, sizeof row.kind, "%s", kind->name);
-    snprintf(row.member, sizeof row.member, "%s", member);
-    snprintf(row.remedy, sizeof row.remedy, "%s", remedy);
+    STR_SET(row.kind, "%s", kind->name);
+    STR_SET(row.member, "%s", member);
+    STR_SET(row.remedy, "%s", remedy);
     STR_FORMAT_ARGUMENTS(row.text, sizeof row.text, format);
     return condition_add_row(found, &row);
 }
@@ -45,7 +42,7 @@ struct alert *condition_add(struct conditions *found, const struct condition_kin
 struct alert *condition_add_why(struct alert *row, const char *why) {
     row->why_at = (unsigned)strlen(row->text);
     if (*why != '\0')
-        str_shorten(row->text, sizeof row->text, STR_FORMAT("%s; %s", row->text, why));
+        STR_SET(row->text, "%s", STR_FORMAT("%s; %s", row->text, why));
     controls_blank(row->text);
     return row;
 }

@@ -1,6 +1,5 @@
 #include "daemon/api/causes/wal_flow.h"
 
-#include <string.h>
 #include <sys/param.h>
 
 #include "base/str.h"

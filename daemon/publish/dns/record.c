@@ -1,12 +1,12 @@
 #include "daemon/publish/dns/record.h"
 
 #include <arpa/inet.h>
-#include <stdio.h>
-#include <string.h>
+
+#include "base/str.h"
 
 void dns_with_dot(char text[DNS_TEXT_MAX], const char *name) {
     size_t length = strlen(name);
-    snprintf(text, DNS_TEXT_MAX, "%s%s", name, length > 0 && name[length - 1] != '.' ? "." : "");
+    str_print(text, DNS_TEXT_MAX, "%s%s", name, length > 0 && name[length - 1] != '.' ? "." : "");
 }
 
 uint16_t dns_host_type(const char *host) {
@@ -18,9 +18,9 @@ uint16_t dns_host_type(const char *host) {
 
 const char *dns_target(const char *domain, const struct dns_host *host, char text[DNS_TARGET_TEXT]) {
     if (dns_host_type(host->host) == ns_t_cname)
-        snprintf(text, DNS_TARGET_TEXT, "%s%s", host->host, host->host[strlen(host->host) - 1] == '.' ? "" : ".");
+        str_print(text, DNS_TARGET_TEXT, "%s%s", host->host, host->host[strlen(host->host) - 1] == '.' ? "" : ".");
     else
-        snprintf(text, DNS_TARGET_TEXT, "%s.%s", host->name, domain);
+        str_print(text, DNS_TARGET_TEXT, "%s.%s", host->name, domain);
     return text;
 }
 

@@ -90,7 +90,7 @@ struct words debian_advise_ending_backups(const struct server *server) {
     if (glob(pattern, GLOB_BRACE, NULL, &found) != 0)
         return (struct words){""};
     for (size_t i = 0; i < found.gl_pathc; i++)
-        str_append(advice.text, sizeof advice.text, " %s", strrchr(found.gl_pathv[i], '/') + 1);
+        STR_ADD(advice.text, " %s", strrchr(found.gl_pathv[i], '/') + 1);
     globfree(&found);
     return advice;
 }

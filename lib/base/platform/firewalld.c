@@ -117,7 +117,7 @@ static bool find_way(const char *host, char ret_address[static NI_MAXHOST], char
     ret_interface[0] = '\0';
     for (const struct ifaddrs *at = list; has_way && at != NULL; at = at->ifa_next)
         if ((at->ifa_flags & IFF_LOOPBACK) == 0 && write_address(at->ifa_addr, text) && strcmp(text, own_text) == 0)
-            snprintf(ret_interface, IF_NAMESIZE, "%.*s", (int)strcspn(at->ifa_name, ":"), at->ifa_name);
+            str_print(ret_interface, IF_NAMESIZE, "%.*s", (int)strcspn(at->ifa_name, ":"), at->ifa_name);
     freeifaddrs(list);
     freeaddrinfo(found);
     return ret_interface[0] != '\0';
@@ -128,8 +128,8 @@ static bool find_way(const char *host, char ret_address[static NI_MAXHOST], char
 /* --reload would also drop every other rule that is not permanent. */
 static void add_remedy(struct words *remedy, const struct verdict *verdict, const char *option, unsigned port) {
     if (verdict->is_closed)
-        str_append(remedy->text, sizeof remedy->text, "%sfirewall-cmd%s --zone=%s --add-port=%u/tcp",
-                   remedy->text[0] != '\0' ? " && " : "", option, verdict->zone, port);
+        STR_ADD(remedy->text, "%sfirewall-cmd%s --zone=%s --add-port=%u/tcp", remedy->text[0] != '\0' ? " && " : "",
+                option, verdict->zone, port);
 }
 
 bool firewalld_find_closed(struct firewalld *firewalld, unsigned port, const char *host, const char *who,

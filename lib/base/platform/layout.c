@@ -101,7 +101,7 @@ unsigned layout_find_programs(unsigned major, char *ret_programs, size_t size) {
     }
     search_path(&search);
     if (search.major != 0)
-        snprintf(ret_programs, size, "%s", search.programs);
+        str_print(ret_programs, size, "%s", search.programs);
     return search.major;
 }
 

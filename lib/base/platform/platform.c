@@ -42,7 +42,7 @@ static void copy_value(const char *at, char *ret_value, size_t size) {
     size_t length = strcspn(at + is_quoted, !is_quoted ? "\r\n" : *at == '"' ? "\"\n" : "'\n");
     while (!is_quoted && length > 0 && strchr(" \t", at[length - 1]) != NULL)
         length--;
-    snprintf(ret_value, size, "%.*s", (int)length, at + is_quoted);
+    str_print(ret_value, size, "%.*s", (int)length, at + is_quoted);
 }
 
 void platform_read_variable(const char *path, const char *name, char *ret_value, size_t size) {
@@ -76,7 +76,7 @@ static void search_file(struct search *search, const char *path) {
             continue;
         conf_read_value(at, value, sizeof value);
         if (strcasecmp(name, search->name) == 0)
-            snprintf(search->value, search->size, "%s", value);
+            str_print(search->value, search->size, "%s", value);
         if (strncasecmp(name, "include", strlen("include")) != 0 || slash == NULL ||
             strstr(value, OWN_SETTINGS) != NULL)
             continue;

@@ -21,9 +21,6 @@ struct words {
 };
 struct words words_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* Formats a text into an array, and cuts off what does not fit. */
-#define STR_SET(array, ...) ((array)[0] = '\0', str_append(array, sizeof(array), __VA_ARGS__))
-
 /* Finds the last line NAME=VALUE in a file such as os-release or the EnvironmentFile of a unit. If there is none,
  * `ret_value` stays as it is. */
 void platform_read_variable(const char *path, const char *name, char *ret_value, size_t size);

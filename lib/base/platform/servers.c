@@ -133,7 +133,7 @@ static void compare_name(void *user, const struct server *server) {
     struct search *search = user;
     if (server->data_directory[0] != '/')
         return;
-    str_append(search->names, sizeof search->names, "%s%s", search->names[0] != '\0' ? ", " : "", server->name);
+    STR_ADD(search->names, "%s%s", search->names[0] != '\0' ? ", " : "", server->name);
     if (STR_IS_ONE_OF(search->name, server->name, server->unit))
         *search->found = *server;
 }

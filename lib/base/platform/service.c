@@ -92,7 +92,7 @@ status service_run(const char *const argv[], struct error *error) {
         return OK;
     char words[ERROR_TEXT_MAX] = "";
     for (const char *const *word = argv + 2; *word != NULL; word++)
-        str_append(words, sizeof words, " %s", *word);
+        STR_ADD(words, " %s", *word);
     return error_set(error, "\"systemctl%s\" failed", words);
 }
 

@@ -86,7 +86,7 @@ static status keep_runtime_directories(const struct server *server, struct error
     char text[2048] = "", *rest = STR_FORMAT("%s", server->runtime_directories);
     for (const char *name; (name = strsep(&rest, " ")) != NULL;)
         if (name[0] != '\0')
-            str_append(text, sizeof text, "d /run/%s 0755 " LAYOUT_USER " " LAYOUT_USER "\n", name);
+            STR_ADD(text, "d /run/%s 0755 " LAYOUT_USER " " LAYOUT_USER "\n", name);
     AS_ROOT;
     return text[0] != '\0' ? file_write(PLATFORM_PATH(TMPFILES, server->name), 0644, text, error) : OK;
 }
@@ -97,10 +97,10 @@ static status disarm(const struct server *server, const struct managed *managed,
     STR_SET(text, "%s[Unit]\nDescription=PostgreSQL, which ttorch manages: see ttorch status\n",
             write_notes(server, managed->data_directory, part));
     if (own_unit[0] != '\0')
-        str_append(text, sizeof text, "Before=%s.service\n", own_unit);
+        STR_ADD(text, "Before=%s.service\n", own_unit);
     for (unsigned i = 0; i < 2; i++)
-        str_append(text, sizeof text, "ConditionPathExists=!%s\n", escape(marks[i], part));
-    str_append(text, sizeof text, "[Service]\n" LEAVES_ALONE);
+        STR_ADD(text, "ConditionPathExists=!%s\n", escape(marks[i], part));
+    STR_ADD(text, "[Service]\n" LEAVES_ALONE);
     return keep_runtime_directories(server, error) == OK
                ? service_write_drop_in(SERVICE_PERMANENT, server->unit, UNITS_DROP_IN, text, error)
                : FAILED;

@@ -46,7 +46,7 @@ static void read_variable(const char *unit, const char *name, char ret_value[sta
     const char *at = find_property(unit, "Environment");
     ret_value[0] = '\0';
     while (at != NULL && *at != '\0' && *at != '\n') {
-        char word[VALUE_MAX];
+        char word[VALUE_MAX] = "";
         size_t length = 0;
         for (bool is_quoted = false; *at != '\0' && *at != '\n' && (is_quoted || *at != ' '); at++) {
             is_quoted ^= *at == '"';
@@ -59,7 +59,7 @@ static void read_variable(const char *unit, const char *name, char ret_value[sta
         word[length] = '\0';
         at += *at == ' ';
         if (str_starts_with(word, name) && word[strlen(name)] == '=')
-            snprintf(ret_value, VALUE_MAX, "%s", word + strlen(name) + 1);
+            str_print(ret_value, VALUE_MAX, "%s", word + strlen(name) + 1);
     }
     FOREACH_PROPERTY(file, unit, "EnvironmentFiles") {
         char *path = STR_FORMAT("%.*s", (int)strcspn(file, "\n"), file), *end = strstr(path, " (ignore_errors=");
@@ -132,7 +132,7 @@ static void note_option(struct command *command, const char *before, const char 
                                                                                    : word;
     for (size_t i = 0; i < sizeof options / sizeof *options; i++)
         if (str_starts_with(joined, options[i].start))
-            snprintf(options[i].value, VALUE_MAX, "%s", joined + strlen(options[i].start));
+            str_print(options[i].value, VALUE_MAX, "%s", joined + strlen(options[i].start));
 }
 
 /* systemctl prints: { path=/usr/bin/postgres ; argv[]=/usr/bin/postgres -D ${PGDATA} ; ignore_errors=no ; ... }. It

@@ -20,7 +20,7 @@ const char **binding_wrap(const char *const argv[]) {
     const char **all = memory_zeroed((count + 4) * sizeof *all + OPTION_MAX);
     memcpy(all + (is_helper ? 0 : 3), argv, count * sizeof *argv);
     char *option = (char *)(all + count + 4);
-    snprintf(option, OPTION_MAX, "%s=%d", HELPER_OPTION, (int)getpid());
+    str_print(option, OPTION_MAX, "%s=%d", HELPER_OPTION, (int)getpid());
     all[0] = HELPER_PROGRAM;
     all[1] = option;
     if (!is_helper)

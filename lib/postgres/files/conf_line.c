@@ -2,7 +2,6 @@
 
 #include <stdbool.h>
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 
 #include "base/str.h"
@@ -59,7 +58,7 @@ const char *conf_read_name(const char *line, char *ret_name, size_t size) {
     size_t length = conf_find_name(&line);
     if (length == 0)
         return NULL;
-    snprintf(ret_name, size, "%.*s", (int)length, line);
+    str_print(ret_name, size, "%.*s", (int)length, line);
     return line + length + strspn(line + length, " \t=");
 }
 
@@ -67,7 +66,7 @@ static bool ends_line(char letter) { return letter == '\0' || letter == '\n'; }
 
 void conf_read_value(const char *at, char *ret_value, size_t size) {
     if (*at != '\'' && *at != '"') {
-        snprintf(ret_value, size, "%.*s", (int)strcspn(at, " \t\r\n#;"), at);
+        str_print(ret_value, size, "%.*s", (int)strcspn(at, " \t\r\n#;"), at);
         return;
     }
     char quote = *at++;

@@ -6,7 +6,6 @@
 
 #include <fcntl.h>
 #include <stddef.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/directory.h"

@@ -39,9 +39,8 @@ uint64_t wal_name_start(struct wal_name name, uint64_t segment_size) {
 
 const char *wal_name_segment(uint32_t timeline, uint64_t lsn, uint64_t segment_size,
                              char ret_name[static SEGMENT_NAME_MAX]) {
-    snprintf(ret_name, SEGMENT_NAME_MAX, "%08X%08X%08X", timeline, (unsigned)(lsn >> 32),
-             (unsigned)((lsn & UINT32_MAX) / segment_size));
-    return ret_name;
+    return str_print(ret_name, SEGMENT_NAME_MAX, "%08X%08X%08X", timeline, (unsigned)(lsn >> 32),
+                     (unsigned)((lsn & UINT32_MAX) / segment_size));
 }
 
 bool wal_is_segment(const char *name, uint64_t size, uint32_t *ret_timeline, uint64_t *ret_number) {

@@ -1,8 +1,5 @@
 #include "postgres/log/log_cause.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "base/redact.h"
 #include "base/str.h"
 
@@ -41,7 +38,7 @@ const char *log_find_last_message(const char *text, enum log_label label) {
 bool log_copy_message(const char *text, enum log_label label, char *ret_message, size_t size) {
     const char *message = log_find_message(text, label);
     if (message != NULL)
-        snprintf(ret_message, size, "%.*s", (int)strcspn(message, "\r\n"), message);
+        str_print(ret_message, size, "%.*s", (int)strcspn(message, "\r\n"), message);
     return message != NULL;
 }
 

@@ -2,10 +2,10 @@
 
 #include <fcntl.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/str.h"
 
 off_t log_file_read_end(const char *path, off_t begin, char *ret_text, size_t size) {
     ssize_t length = 0;
@@ -35,7 +35,7 @@ bool log_file_find(const char *path, const char *words, char *ret_rest, size_t s
         if (at == NULL)
             continue;
         at += strlen(words);
-        snprintf(ret_rest, size, "%.*s", (int)strcspn(at, "\n"), at);
+        str_print(ret_rest, size, "%.*s", (int)strcspn(at, "\n"), at);
         found = true;
     }
     return found;

@@ -69,7 +69,7 @@ static size_t log_catalog_reword(const char *message, const char *from, const ch
 void log_catalog_to_english(const struct log_catalog *catalog, const char *message, char *ret_english, size_t size) {
     struct argument arguments[ARGUMENTS];
     size_t best = 0;
-    snprintf(ret_english, size, "%s", message);
+    str_print(ret_english, size, "%s", message);
     for (size_t i = 0; i < catalog->count; i++)
         if (match_format(catalog->list[i].translated, message, arguments) > best)
             best =
@@ -224,7 +224,7 @@ bool log_language_load(struct log_language *language, const char *locale, const 
     for (size_t i = 0; i < PHRASES; i++)
         if (translated[i] != NULL)
             language->error_word = translated[ERROR_PHRASE] != NULL ? translated[ERROR_PHRASE] : english[ERROR_PHRASE];
-    snprintf(language->locale, sizeof language->locale, "%s", locale);
+    STR_SET(language->locale, "%s", locale);
     return true;
 }
 
@@ -261,5 +261,5 @@ void log_language_to_english(const struct log_language *language, const char *me
             if (format != NULL && log_catalog_reword(message, format, english[i], ret_english, size) > 0)
                 return;
         }
-    snprintf(ret_english, size, "%s", message);
+    str_print(ret_english, size, "%s", message);
 }

@@ -31,7 +31,7 @@ static void read_text(const char *line, const char *end, const struct log_langua
     if (record->level == LOG_LEVEL_NONE)
         return;
     at = skip_sqlstate(at);
-    snprintf(record->message, sizeof record->message, "%.*s", (int)(end - at), at);
+    STR_SET(record->message, "%.*s", (int)(end - at), at);
 }
 
 static void read_level(const struct log_language *language, const char *word, struct log_record *record) {

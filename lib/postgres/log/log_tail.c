@@ -1,11 +1,11 @@
 #include "postgres/log/log_tail.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "base/str.h"
 
 /* With a log_filename such as "%a.log", the collector returns to a file that has last week's lines. */
 static bool is_created_since(const struct statx *file, const struct timespec *since) {
@@ -51,7 +51,7 @@ static bool read_file(struct log_tail *tail, const char *path, log_reader *reade
         tail->at = read_part(fd, path, find_start(tail, path, &file), (off_t)file.stx_size, reader, user);
         tail->inode = file.stx_ino;
         tail->written_at = (struct timespec){.tv_sec = file.stx_mtime.tv_sec, .tv_nsec = file.stx_mtime.tv_nsec};
-        snprintf(tail->path, sizeof tail->path, "%s", path);
+        STR_SET(tail->path, "%s", path);
     }
     close(fd);
     return is_known;

@@ -5,7 +5,6 @@
 #include <glob.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/sendfile.h>
@@ -28,10 +27,10 @@ static status gaps_find(const struct lineage *lineage, uint64_t segment_size, ui
     *ret_lsn = 0;
     for (uint64_t end = to - to % segment_size; *ret_lsn == 0 && end > from; end -= segment_size) {
         uint64_t begin = end - segment_size;
-        snprintf(name, sizeof name, "%08" PRIX32 "%08" PRIX32 "%08" PRIX32 "-", timelines_find(&lineage->line, end - 1),
-                 (uint32_t)(begin >> 32), (uint32_t)((begin & UINT32_MAX) / segment_size));
+        STR_SET(name, "%08" PRIX32 "%08" PRIX32 "%08" PRIX32 "-", timelines_find(&lineage->line, end - 1),
+                (uint32_t)(begin >> 32), (uint32_t)((begin & UINT32_MAX) / segment_size));
         if (strncmp(directory, name, DIRECTORY_NAME) != 0) {
-            snprintf(directory, sizeof directory, "%.16s", name);
+            STR_SET(directory, "%.16s", name);
             free(names);
             names = NULL;
             if (strstr(lineage->index.listing, directory) != NULL &&
@@ -126,7 +125,7 @@ struct filling {
 static status list_directory_of(struct filling *filling, const char *name, struct error *error) {
     if (strncmp(filling->listed, name, DIRECTORY_NAME) == 0)
         return OK;
-    snprintf(filling->listed, sizeof filling->listed, "%.*s", DIRECTORY_NAME, name);
+    STR_SET(filling->listed, "%.*s", DIRECTORY_NAME, name);
     free(filling->names);
     filling->names = NULL;
     return lineage_list_segments(filling->lineage, name, &filling->names, error);

@@ -5,7 +5,6 @@
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -160,7 +159,7 @@ static status choose_timeline(struct fetch *fetch, struct error *error) {
          timeline = archive_index_find_wal_below(&index, timeline)) {
         result = try_timeline(fetch, timeline, error);
         if (fetch->later == NULL)
-            str_append(others, sizeof others, "%s%u", *others != '\0' ? ", " : "", timeline);
+            STR_ADD(others, "%s%u", *others != '\0' ? ", " : "", timeline);
     }
     if (result == OK && *others != '\0')
         printf(UNARCHIVE_REMARK "left out, as possibly of a copy, a restore or a drill: timeline %s\n", others);

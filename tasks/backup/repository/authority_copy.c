@@ -34,7 +34,7 @@ static status read_passphrase(const struct backups *backups, const char *lock, c
         return error_set(error, "could not read %s: %s", backups->settings, strerror(errno));
     const char *value = backup_option(settings, "repo1-cipher-pass");
     if (value != NULL)
-        snprintf(buffer, PASSPHRASE_MAX, "%.*s", (int)strcspn(value, "\n"), value);
+        str_print(buffer, PASSPHRASE_MAX, "%.*s", (int)strcspn(value, "\n"), value);
     else
         *ret_passphrase = NULL;
     return OK;
@@ -71,7 +71,7 @@ static status annotate(const struct backups *backups, const json_t *backup, cons
                             dprintf(input, "%s\n[global:annotate]\nannotation=" ANNOTATION "=%s\n", settings, text) > 0
                         ? OK
                         : error_set(error, "%s", strerror(errno));
-    snprintf(with_text.settings, sizeof with_text.settings, "/proc/self/fd/%d", STDIN_FILENO);
+    STR_SET(with_text.settings, "/proc/self/fd/%d", STDIN_FILENO);
     run_work_from(input);
     if (result == OK)
         result = backups_run(&with_text, "annotate", options, error);

@@ -1,7 +1,6 @@
 #include "tasks/backup/repository/backup_damage.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/str.h"

@@ -1,7 +1,6 @@
 #include "tasks/backup/repository/backup_plan.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/str.h"
 #include "client/text.h"
@@ -93,7 +92,7 @@ void backup_plan_keep_name(struct backup_plan *plan) {
         return;
     repository_url_name(url.fixed, name, sizeof name);
     if (strcmp(name, plan->settings.place) == 0)
-        snprintf(plan->settings.place, sizeof plan->settings.place, "%s", recorded);
+        STR_SET(plan->settings.place, "%s", recorded);
 }
 
 /* ---- the retention ---- */

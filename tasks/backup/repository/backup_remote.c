@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/str.h"
@@ -28,14 +27,13 @@ static void hang_up(struct call *call) {
 /* `request`: see daemon/backup_server.c. */
 static status dial(struct call *call, const struct config *config, const char *host, const char *request,
                    struct error *error) {
-    char text[HELLO_BYTES_MAX];
     const struct config_member *member = config_find_member(config, host);
     if (member == NULL || member->peer_port == 0)
         return error_set(error, "the settings file does not say where ttorchd of %s listens", host);
     call->conversation = NULL;
     if (config_load_keys(config, &call->keys, error) != OK)
         return FAILED;
-    snprintf(text, sizeof text, "%s %s %s", config->cluster, config->member, request);
+    const char *text = STR_FORMAT("%s %s %s", config->cluster, config->member, request);
     if (conversation_open(&call->conversation, member->peer_host, member->peer_port, &call->keys, error) == OK &&
         conversation_send(call->conversation, FRAME_PROGRAM, text, strlen(text), error) == OK)
         return OK;
@@ -66,10 +64,10 @@ status backup_remote_ask_line(const struct config *config, const char *member, c
     status result = OK;
     while (strchr(line, '\n') == NULL && strlen(line) + 1 < sizeof line &&
            (result = wait_for_frame(&call, &frame, error)) == OK)
-        str_append(line, sizeof line, "%.*s", (int)frame.length, (const char *)frame.payload);
+        STR_ADD(line, "%.*s", (int)frame.length, (const char *)frame.payload);
     hang_up(&call);
     if (result == OK)
-        snprintf(ret_line, ERROR_TEXT_MAX, "%.*s", (int)strcspn(line, "\n"), line);
+        str_print(ret_line, ERROR_TEXT_MAX, "%.*s", (int)strcspn(line, "\n"), line);
     return result;
 }
 
@@ -88,7 +86,7 @@ status backup_remote_ask_place(const struct config *config, const char *primary,
         return FAILED;
     status result = wait_for_frame(&call, &frame, error);
     if (result == OK)
-        snprintf(ret_options, BACKUP_REMOTE_PLACE_MAX, "%.*s", (int)frame.length, (const char *)frame.payload);
+        str_print(ret_options, BACKUP_REMOTE_PLACE_MAX, "%.*s", (int)frame.length, (const char *)frame.payload);
     hang_up(&call);
     return result;
 }
@@ -164,9 +162,9 @@ static void shorten(char *command, char *ret_request, size_t size) {
         last = word;
         if ((str_starts_with(word, "--exec-id=") || str_starts_with(word, "--process=")) &&
             strlen(options) + strlen(word) + 2 < sizeof options)
-            str_append(options, sizeof options, " %s", word);
+            STR_ADD(options, " %s", word);
     }
-    snprintf(ret_request, size, "%s%s", last != NULL ? last : "", options);
+    str_print(ret_request, size, "%s%s", last != NULL ? last : "", options);
 }
 
 int backup_remote_run(const char *settings_file, char **argv) {

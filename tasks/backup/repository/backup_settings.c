@@ -4,7 +4,6 @@
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -23,7 +22,7 @@ static status add_line(struct backup_settings *settings, const char *line, size_
     size_t used = strlen(settings->lines), size = sizeof settings->lines;
     if (used + length + 2 > size)
         return error_set(error, "more than %zu bytes of settings for pgBackRest", size - 1);
-    snprintf(settings->lines + used, size - used, "%.*s\n", (int)length, line);
+    str_print(settings->lines + used, size - used, "%.*s\n", (int)length, line);
     return OK;
 }
 
@@ -33,7 +32,7 @@ status backup_settings_put(struct backup_settings *settings, const char *name, c
         const char *next = old + strcspn(old, "\n") + 1;
         memmove(settings->lines + (old - settings->lines) - strlen(name) - 1, next, strlen(next) + 1);
     }
-    snprintf(line, sizeof line, "%s=%s", name, value);
+    STR_SET(line, "%s=%s", name, value);
     return add_line(settings, line, strlen(line), error);
 }
 
@@ -63,8 +62,8 @@ static void read_option(char *line, struct entry *entry) {
     const char *name = trim(strsep(&value, "="));
     bool has_no_number = str_starts_with(name, "repo-");
     bool has_no_prefix = str_starts_with(name, "retention-");
-    snprintf(entry->name, sizeof entry->name, "%s%.80s", has_no_number || has_no_prefix ? "repo1-" : "",
-             *name == '\0' ? "=" : name + (has_no_number ? strlen("repo-") : 0));
+    STR_SET(entry->name, "%s%.80s", has_no_number || has_no_prefix ? "repo1-" : "",
+            *name == '\0' ? "=" : name + (has_no_number ? strlen("repo-") : 0));
     entry->value = value != NULL ? trim(value) : NULL;
 }
 
@@ -82,7 +81,7 @@ static bool name_command(struct entry *entry) {
     if (colon == NULL || !is_of_speed(entry->name))
         return true;
     const char *name = STR_FORMAT("%s:%s", colon + 1, entry->name);
-    snprintf(entry->name, sizeof entry->name, "%.95s", name);
+    STR_SET(entry->name, "%.95s", name);
     return STR_IS_ONE_OF(colon + 1, BACKUP_TUNED_COMMANDS);
 }
 
@@ -134,7 +133,7 @@ static status add_entry(struct backup_settings *settings, const struct entry *en
     char line[sizeof settings->lines];
     if (entry->value == NULL || !is_accepted(entry))
         return refuse_entry(entry, error);
-    snprintf(line, sizeof line, "%s=%s", entry->name, entry->value);
+    STR_SET(line, "%s=%s", entry->name, entry->value);
     return add_line(settings, line, strlen(line), error);
 }
 
@@ -241,11 +240,11 @@ static status visit_stanza(void *user, const struct entry *entry, not_used struc
     if (strcmp(stanza, "global") == 0)
         return OK;
     if (strstr(STR_FORMAT(", %s", takeover->stanzas), STR_FORMAT(", %s, ", stanza)) == NULL) {
-        str_append(takeover->stanzas, sizeof takeover->stanzas, "%s, ", stanza);
+        STR_ADD(takeover->stanzas, "%s, ", stanza);
         takeover->stanzas_count++;
     }
     if (takeover->settings->stanza[0] == '\0' || (takeover->wanted != NULL && strcmp(stanza, takeover->wanted) == 0))
-        snprintf(takeover->settings->stanza, sizeof takeover->settings->stanza, "%.*s", NAME_MAX_LENGTH, stanza);
+        STR_SET(takeover->settings->stanza, "%.*s", NAME_MAX_LENGTH, stanza);
     return OK;
 }
 
@@ -339,7 +338,7 @@ static status add_existing(struct backup_settings *settings, const char *stanza,
     if (!takeover.expires)
         remove_retention(settings->lines + given);
     if (found.gl_pathc > 0)
-        snprintf(settings->place, sizeof settings->place, "%.120s", found.gl_pathv[0]);
+        STR_SET(settings->place, "%.120s", found.gl_pathv[0]);
     settings->is_taken_over = true;
     if (settings->stanza[0] == '\0')
         return error_set_hint(error, "Run: ttorch backup enable --repository /srv/backup",

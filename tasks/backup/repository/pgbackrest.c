@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -107,7 +106,7 @@ void backups_close(struct backups *backups) {
 static void add_s3_code(const char *output, struct error *error) {
     char code[64];
     if (sscanf(text_after(output, "<Code>"), "%63[A-Za-z]", code) == 1)
-        str_append(error->text, sizeof error->text, " %s", code);
+        STR_ADD(error->text, " %s", code);
 }
 
 /* pgBackRest prints "ERROR: [056]: unable to find primary cluster" somewhere among hints. Why it found none is in a
@@ -210,7 +209,7 @@ static void find_other(const struct backups *backups, char ret_other[static NAME
     for (const char *line = strtok_r(listing, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest)) {
         is_there = is_there || strcmp(line, backups->stanza) == 0;
         if (name_is_valid(line))
-            snprintf(ret_other, NAME_MAX_LENGTH + 1, "%s", line);
+            str_print(ret_other, NAME_MAX_LENGTH + 1, "%s", line);
     }
     if (is_there)
         ret_other[0] = '\0';
@@ -221,7 +220,7 @@ static void find_other(const struct backups *backups, char ret_other[static NAME
 static status check_names(const char *settings, struct error *error) {
     char name[96], output[16384];
     for (const char *at = settings; *at != '\0'; at += strcspn(at, "\n") + 1) {
-        snprintf(name, sizeof name, "%.*s", (int)strcspn(at, "=\n"), at);
+        STR_SET(name, "%.*s", (int)strcspn(at, "=\n"), at);
         if (strchr(name, ':') != NULL)
             continue; /* only known names are kept for a single command */
         const char *const argv[] = {"pgbackrest", "--config=/dev/null",
@@ -270,15 +269,14 @@ status backups_info(const struct backups *backups, json_t **ret_info, struct err
 
 status backups_use(struct backups *backups, const char *name, const char *stanza, const char *settings,
                    struct error *error) {
-    auto_free char *text = NULL;
     struct backup_sections sections;
     path_format(backups->settings, sizeof backups->settings, "%s/%s", backups->config->data_directory, name);
-    snprintf(backups->stanza, sizeof backups->stanza, "%s", stanza);
+    STR_SET(backups->stanza, "%s", stanza);
     backup_make_sections(settings, &sections);
     const char *compression =
         backup_option(settings, "compress-type") == NULL ? "compress-type=" BACKUP_COMPRESSION : "";
-    if (asprintf(&text, "[global]\nlog-level-file=off\n%s\n%s%s", compression, sections.global, sections.commands) < 0)
-        return error_set(error, "out of memory");
+    auto_free char *text =
+        memory_format("[global]\nlog-level-file=off\n%s\n%s%s", compression, sections.global, sections.commands);
     backups->restore_processes = read_restore_processes(text);
     return file_write(backups->settings, 0600, text, error);
 }
@@ -355,8 +353,8 @@ const json_t *backups_find_server(const json_t *stanza, const json_t *database) 
 
 static void read_set(const json_t *stanza, const json_t *json, struct backup_set *ret_set) {
     const json_t *times = json_object_get(json, "timestamp"), *info = json_object_get(json, "info");
-    snprintf(ret_set->label, sizeof ret_set->label, "%s", text_of(json, "label"));
-    snprintf(ret_set->type, sizeof ret_set->type, "%s", text_of(json, "type"));
+    STR_SET(ret_set->label, "%s", text_of(json, "label"));
+    STR_SET(ret_set->type, "%s", text_of(json, "type"));
     ret_set->began_ms = (uint64_t)number_of(times, "start") * 1000;
     ret_set->ended_ms = (uint64_t)number_of(times, "stop") * 1000;
     ret_set->bytes = (uint64_t)number_of(info, "size");
@@ -424,8 +422,8 @@ status backups_read_state(const struct backups *backups, char ret_state[static B
     json_auto_t *stanza = NULL;
     if (backups_info(backups, &stanza, error) != OK || check_first_repository(stanza, false, error) != OK)
         return FAILED;
-    snprintf(ret_state, BACKUP_STATE_MAX, "%s%s", find_last_row(stanza, "db") != NULL ? "stanza," : "none",
-             text_of(find_last_row(stanza, "backup"), "label"));
+    str_print(ret_state, BACKUP_STATE_MAX, "%s%s", find_last_row(stanza, "db") != NULL ? "stanza," : "none",
+              text_of(find_last_row(stanza, "backup"), "label"));
     return OK;
 }
 
@@ -439,7 +437,7 @@ status backups_find_archive(const struct backups *backups, unsigned server, stru
         text_of(server != 0 ? find_server_row(stanza, "archive", 1, server) : find_last_row(stanza, "archive"), "id");
     if (*id == '\0')
         return error_set(error, "pgbackrest info: the stanza %s has no archive", backups->stanza);
-    snprintf(ret_place->path, sizeof ret_place->path, "archive/%s/%s", backups->stanza, id);
+    STR_SET(ret_place->path, "archive/%s/%s", backups->stanza, id);
     ret_place->server = server;
     ret_place->last_identifier = (uint64_t)number_of(find_last_row(stanza, "db"), "system-id");
     return OK;

@@ -20,8 +20,8 @@ static const struct store {
               {"azure", "repo1-azure-container", {"azure", "az"}}};
 enum { S3, GCS, AZURE, STORES };
 
-#define FIX(url, ...)     str_append((url)->fixed, sizeof(url)->fixed, __VA_ARGS__)
-#define SUGGEST(url, ...) str_append((url)->defaults, sizeof(url)->defaults, __VA_ARGS__)
+#define FIX(url, ...)     STR_ADD((url)->fixed, __VA_ARGS__)
+#define SUGGEST(url, ...) STR_ADD((url)->defaults, __VA_ARGS__)
 
 static void make_lower(char *text) {
     for (; *text != '\0'; text++)
@@ -157,7 +157,7 @@ status repository_url_read(const char *text, struct repository_url *ret_url, str
     bool is_quoted = length > 1 && strchr("\"'", text[0]) != NULL && text[length - 1] == text[0];
     if (length >= sizeof copy || strcspn(text, "\r\n") < length)
         return error_set(error, "--repository: expected one line of less than %d bytes", URL_MAX);
-    snprintf(copy, sizeof copy, "%.*s", (int)length - 2 * is_quoted, text + is_quoted);
+    STR_SET(copy, "%.*s", (int)length - 2 * is_quoted, text + is_quoted);
     char *rest = strstr(copy, "://");
     status result;
     if (copy[0] == '/') {
@@ -186,11 +186,11 @@ void repository_url_name(const char *settings, char *ret_name, size_t size) {
     for (const struct store *store = stores; store < stores + STORES; store++) {
         if (!backup_option_is(settings, "repo1-type", store->type))
             continue;
-        snprintf(ret_name, size, "%s://", store->schemes[0]);
+        str_print(ret_name, size, "%s://", store->schemes[0]);
         append_value(ret_name, size, settings, store->bucket, "");
     }
     if (backup_option_is(settings, "repo1-type", "sftp")) {
-        snprintf(ret_name, size, "sftp://"); /* without the user, which the status would hide */
+        str_print(ret_name, size, "sftp://"); /* without the user, which the status would hide */
         append_value(ret_name, size, settings, "repo1-sftp-host",
                      backup_option(settings, "repo1-sftp-host-port") != NULL ? ":" : "");
         append_value(ret_name, size, settings, "repo1-sftp-host-port", "");

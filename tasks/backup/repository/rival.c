@@ -1,7 +1,6 @@
 #include "tasks/backup/repository/rival.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"

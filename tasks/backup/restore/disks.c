@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -106,7 +105,7 @@ static void add_of_backup(struct disks *disks, const json_t *tablespace, const c
             known->is_in_backup = true;
             return;
         }
-    snprintf(disk.location, sizeof disk.location, "%s", text_of(tablespace, "destination"));
+    STR_SET(disk.location, "%s", text_of(tablespace, "destination"));
     if (disks->count < DISKS_MAX && disk.location[0] == '/' && find_location(disk.location, live))
         disks->list[disks->count++] = disk;
 }
@@ -266,7 +265,7 @@ status disks_move_wal(const struct backups *backups, const char *directory, cons
         return OK;
     bool has_room = measure_files(wal) < disks_measure_room(location);
     bool is_made = has_room && make_place(location, backups->config->member, true, link, place);
-    snprintf(said, sizeof said, "%s", has_room ? strerror(errno) : "its disk has no room for a second copy");
+    STR_SET(said, "%s", has_room ? strerror(errno) : "its disk has no room for a second copy");
     if (!is_made || run_and_read_end((const char *const[]){HELPER, "copy-tree", wal, place, NULL}, said, sizeof said,
                                      error) != OK) {
         fprintf(stderr, "ttorch: warning: the WAL stays in the data directory, and not in %s: %.*s\n", location,
@@ -289,7 +288,7 @@ bool disks_find_full(const char *tablespaces, char ret_place[static PATH_MAX]) {
 
 static bool holds_file(const char *path, const struct stat *file, char ret_path[static PATH_MAX]) {
     struct stat info;
-    snprintf(ret_path, PATH_MAX, "%s", path);
+    str_print(ret_path, PATH_MAX, "%s", path);
     return stat(path, &info) == 0 && info.st_dev == file->st_dev;
 }
 

@@ -1,7 +1,5 @@
 #include "tasks/backup/restore/inherited.h"
 
-#include <string.h>
-
 #include "base/file.h"
 #include "base/platform/layout.h"
 #include "base/str.h"
@@ -28,7 +26,7 @@ static bool read_live(const struct config *config, PGconn *connection, const cha
     const char *const argv[] = {STR_FORMAT("%s/postgres", programs), "-C", name, "-D", live, "-c", file, NULL};
     bool is_known = PQntuples(found) == 1;
     if (is_known)
-        snprintf(ret_value, size, "%s", row_text(found, 0, ONLY_COLUMN));
+        str_print(ret_value, size, "%s", row_text(found, 0, ONLY_COLUMN));
     else
         is_known = file_exists(strchr(file, '=') + 1) && run_and_read(argv, ret_value, size, NULL) == OK;
     ret_value[is_known ? strcspn(ret_value, "\n") : 0] = '\0';
@@ -41,13 +39,13 @@ void inherited_read_of_backup(const char *directory, const char *name, char *ret
     auto_free char *text = file_read(STR_FORMAT("%s/" SAVED_SETTINGS_FILE, directory));
     char value[1024];
     if (conf_value(STR_FORMAT("%s/" PG_CONF, directory), name, value, sizeof value))
-        snprintf(ret_value, size, "%s", value);
+        str_print(ret_value, size, "%s", value);
     saved_parse(&saved, text != NULL ? text : "");
     for (const struct saved_line *line = saved.lines; line < saved.end; line++)
         if (saved_is_setting(line) && strcmp(line->name, name) == 0)
-            snprintf(ret_value, size, "%s", line->value);
+            str_print(ret_value, size, "%s", line->value);
     if (conf_value(STR_FORMAT("%s/ttorch.auto.conf", directory), name, value, sizeof value))
-        snprintf(ret_value, size, "%s", value);
+        str_print(ret_value, size, "%s", value);
 }
 
 /* Values of type money that go from the copy to the cluster as text keep their amount only with the same lc_monetary.
@@ -86,8 +84,7 @@ bool inherited_drop_library(struct inherited *inherited, const char *name) {
         const char *bare = item + strspn(item, " \t\"");
         bool is_it = str_starts_with(bare, name) && bare[strlen(name) + strspn(bare + strlen(name), " \t\"")] == '\0';
         if (!is_it)
-            str_append(inherited->libraries, sizeof inherited->libraries, "%s%s",
-                       inherited->libraries[0] != '\0' ? "," : "", item);
+            STR_ADD(inherited->libraries, "%s%s", inherited->libraries[0] != '\0' ? "," : "", item);
         is_dropped = is_dropped || is_it;
     }
     return is_dropped && name[0] != '\0';

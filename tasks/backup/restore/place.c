@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -26,7 +25,7 @@ static bool read_place(unsigned long long *ret_inode, char path[static PATH_MAX]
     text[strcspn(text, "\n")] = '\0';
     if (sscanf(text, "%llu %n", ret_inode, &used) != 1 || text[used] != '/')
         return false;
-    snprintf(path, PATH_MAX, "%s", text + used);
+    str_print(path, PATH_MAX, "%s", text + used);
     return true;
 }
 
@@ -40,10 +39,10 @@ bool place_find_left(const struct backups *backups, char ret_directory[static PA
     unsigned long long inode;
     if (!read_place(&inode, ret_directory))
         return false;
-    snprintf(ret_tablespaces, PATH_MAX + 16, "%s" PLACE_TABLESPACES, ret_directory);
+    str_print(ret_tablespaces, PATH_MAX + 16, "%s" PLACE_TABLESPACES, ret_directory);
     if (is_at(ret_directory, inode))
         return true;
-    snprintf(ret_directory, PATH_MAX, "%s" RESTORED_SUFFIX, backups->config->postgresql.data_directory);
+    str_print(ret_directory, PATH_MAX, "%s" RESTORED_SUFFIX, backups->config->postgresql.data_directory);
     return is_at(ret_directory, inode);
 }
 

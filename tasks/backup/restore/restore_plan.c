@@ -1,7 +1,6 @@
 #include "tasks/backup/restore/restore_plan.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <time.h>
 
 #include "base/str.h"
@@ -132,7 +131,7 @@ static status avoid_damage(struct restore_plan *plan, const struct backup_set *s
                 "hint: If that fails, add --backup %s to use the damaged one.\n",
                 damaged->label, backup_damage_words(damaged), earlier->label, damaged->label);
         plan->avoided_for = backup_damage_words(damaged);
-        snprintf(plan->avoided, sizeof plan->avoided, "%s", damaged->label);
+        STR_SET(plan->avoided, "%s", damaged->label);
         *chosen = earlier;
     } else {
         fprintf(stderr,
@@ -146,7 +145,7 @@ static status avoid_damage(struct restore_plan *plan, const struct backup_set *s
 }
 
 static void take(struct restore_plan *plan, const struct backup_set *set) {
-    snprintf(plan->label, sizeof plan->label, "%s", set->label);
+    STR_SET(plan->label, "%s", set->label);
     plan->timeline = set->timeline;
     plan->major = set->major;
     plan->bytes = set->bytes;

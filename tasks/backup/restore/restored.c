@@ -29,9 +29,9 @@ void restored_programs(char *ret_directory, size_t size, const struct config *co
     if (programs_find_major(config, layout_read_major(data_directory), ret_directory, size, NULL) == OK)
         return;
     if (config->postgresql.bin_directory[0] != '\0')
-        snprintf(ret_directory, size, "%s", config->postgresql.bin_directory);
+        str_print(ret_directory, size, "%s", config->postgresql.bin_directory);
     else if (layout_find_programs(layout_read_major(data_directory), ret_directory, size) == 0)
-        snprintf(ret_directory, size, "%s", layout_name_programs(layout_read_major(data_directory)).text);
+        str_print(ret_directory, size, "%s", layout_name_programs(layout_read_major(data_directory)).text);
 }
 
 /* ttorch sets the target itself, so pgBackRest has no reason to compare the backup with the archive's last timeline. */
@@ -153,9 +153,9 @@ static status reach_last_commit(struct restored *restored, const struct restore_
     if (unpack(restored, plan, error) != OK)
         return FAILED;
     if (has_commit) {
-        snprintf(target, sizeof target,
-                 "recovery_target_time = '%s'\nrecovery_target_inclusive = off\nrecovery_target_action = shutdown\n",
-                 time);
+        STR_SET(target,
+                "recovery_target_time = '%s'\nrecovery_target_inclusive = off\nrecovery_target_action = shutdown\n",
+                time);
         (void)!restored_recover(restored, plan, target, error); /* it "fails", because the server ends at that target */
         if (restored_is_interrupted() || !restored_find_in_log(restored, "recovery stopping before ", stop))
             return FAILED;
@@ -166,7 +166,7 @@ static status reach_last_commit(struct restored *restored, const struct restore_
             return error_hint(error, "Name a time before %s.", time);
         }
         has_commit = !restored_find_in_log(restored, TOO_EARLY, stop);
-        snprintf(target, sizeof target, "recovery_target_xid = '%u'\n", xid);
+        STR_SET(target, "recovery_target_xid = '%u'\n", xid);
     }
     return restored_recover(restored, plan, has_commit ? target : "recovery_target = immediate\n", error);
 }
@@ -253,9 +253,8 @@ void restored_clean(const struct backups *backups) {
 static status take_place(struct restored *restored, const struct backups *backups, const char *name,
                          struct error *error) {
     *restored = (struct restored){.backups = backups, .superuser = backups->config->postgresql.superuser};
-    snprintf(restored->directory, sizeof restored->directory, "%s.%s", backups->config->postgresql.data_directory,
-             name);
-    snprintf(restored->tablespaces, sizeof restored->tablespaces, "%s" PLACE_TABLESPACES, restored->directory);
+    STR_SET(restored->directory, "%s.%s", backups->config->postgresql.data_directory, name);
+    STR_SET(restored->tablespaces, "%s" PLACE_TABLESPACES, restored->directory);
     restored_catch_interrupts();
     return place_take(restored->directory, error) == OK
                ? watcher_start(restored->directory, restored->tablespaces, error)
@@ -280,7 +279,7 @@ static void remove_upgrade_objects(const struct restored *restored) {
     struct error error;
     struct pg_server server = {
         .major = layout_read_major(restored->directory), .port = PRIVATE_SERVER_PORT, .user = restored->superuser};
-    snprintf(server.socket_directory, sizeof server.socket_directory, "%s", restored->directory);
+    STR_SET(server.socket_directory, "%s", restored->directory);
     if (has_upgrade_objects(restored) && objects_remove(NULL, &server, &error) != OK)
         fprintf(stderr,
                 "ttorch: warning: the restored data keeps objects of a major upgrade: %s\n"

@@ -9,7 +9,6 @@
 #include "tasks/backup/restore/restored.h"
 #include "tasks/backup/restore/restored_sessions.sql.h"
 #include "tasks/backup/restore/watcher.h"
-#include <string.h>
 
 static const char *find_socket_directory(const struct restored *restored) {
     return restored->is_live ? restored->backups->config->postgresql.socket_directory : restored->directory;

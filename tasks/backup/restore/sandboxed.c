@@ -10,7 +10,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -40,7 +39,7 @@ static int judge_signal(pid_t target) {
 
 /* Returns "" if the memory of that process cannot be read. */
 static const char *read_path(const struct seccomp_notif *call, unsigned argument, char path[static PATH_MAX]) {
-    snprintf(path, PATH_MAX, "/proc/%u/mem", call->pid);
+    str_print(path, PATH_MAX, "/proc/%u/mem", call->pid);
     auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
     ssize_t length = fd >= 0 ? pread(fd, path, PATH_MAX - 1, (off_t)call->data.args[argument]) : 0;
     path[length > 0 ? length : 0] = '\0';

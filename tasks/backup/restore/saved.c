@@ -3,7 +3,6 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/memory.h"
 #include "base/panic.h"
@@ -32,9 +31,9 @@ static bool cancels(const struct saved_line *later, const struct saved_line *lin
 static void add_line(struct saved *saved, const struct document_line *read) {
     struct saved_line *line = saved->end;
     line->is_of_file = str_starts_with(read->scope, SAVED_OF_FILE);
-    snprintf(line->scope, sizeof line->scope, "%.*s", (int)sizeof line->scope - 1,
-             read->scope + (line->is_of_file ? strlen(SAVED_OF_FILE) : 0));
-    snprintf(line->name, sizeof line->name, "%s", read->name);
+    STR_SET(line->scope, "%.*s", (int)sizeof line->scope - 1,
+            read->scope + (line->is_of_file ? strlen(SAVED_OF_FILE) : 0));
+    STR_SET(line->name, "%s", read->name);
     for (char *at = line->name; line->is_of_file && *at != '\0'; at++)
         *at = (char)tolower((unsigned char)*at);
     line->value = memory_require(strndup(read->value, read->length));
@@ -262,7 +261,7 @@ void saved_record(struct saved_line **lines, size_t count, saved_recorder *recor
         }
         for (size_t i = 0; i < size; i++) {
             lines[i]->state = is_recorded ? SAVED_RESTORED : SAVED_WAITS;
-            snprintf(lines[i]->why, sizeof lines[i]->why, "%s", error.text);
+            STR_SET(lines[i]->why, "%s", error.text);
         }
         lines += size;
         count -= size;

@@ -41,7 +41,7 @@ static bool find_full(char ret_place[static PATH_MAX]) {
     if (disks_find_full(copy_tablespaces, ret_place))
         return true;
     bool fills_dump = shared->has_dump && disks_measure_room(shared->dump) == 0;
-    snprintf(ret_place, PATH_MAX, "%s", fills_dump ? shared->dump : copy);
+    str_print(ret_place, PATH_MAX, "%s", fills_dump ? shared->dump : copy);
     return fills_dump || disks_measure_room(copy) == 0;
 }
 
@@ -143,7 +143,7 @@ void watcher_stop(void) {
 }
 
 void watcher_add_dump(const char *path) {
-    snprintf(shared->dump, sizeof shared->dump, "%s", path);
+    STR_SET(shared->dump, "%s", path);
     shared->has_dump = true;
 }
 
@@ -155,7 +155,7 @@ static bool find_lack(char ret_place[static PATH_MAX]) {
     bool is_full = find_full(ret_place);
     if (!shared->is_full)
         return is_full;
-    snprintf(ret_place, PATH_MAX, "%s", shared->full);
+    str_print(ret_place, PATH_MAX, "%s", shared->full);
     return true;
 }
 

@@ -170,7 +170,7 @@ static bool find_name(PGconn *connection, const char *sql, uint32_t oid, const s
                       char ret_name[static OLD_NAME_BYTES]) {
     auto_clear PGresult *found = db_ask(connection, sql, DB_PARAMETERS(STR_FORMAT("%u", oid)), NULL);
     bool exists = PQntuples(found) == 1;
-    snprintf(ret_name, OLD_NAME_BYTES, "%s", exists ? row_text(found, 0, ONLY_COLUMN) : old != NULL ? old->name : "");
+    str_print(ret_name, OLD_NAME_BYTES, "%s", exists ? row_text(found, 0, ONLY_COLUMN) : old != NULL ? old->name : "");
     return exists;
 }
 
@@ -200,7 +200,7 @@ static void name_table(const struct naming *naming, const struct loss *loss, str
     if (exists || old != NULL) {
         uint32_t schema = exists ? (uint32_t)row_number(found, 0, "relnamespace") : old->schema;
         named->is_harmless = !(exists ? row_bool(found, 0, "is_table") : old->is_table);
-        snprintf(named->table, sizeof named->table, "%s", exists ? row_text(found, 0, "relname") : old->name);
+        STR_SET(named->table, "%s", exists ? row_text(found, 0, "relname") : old->name);
         named->lacks_schema = !find_name(naming->connection, "SELECT nspname FROM pg_namespace WHERE oid = $1", schema,
                                          old_names_find(names, SCHEMA_BY_OID, loss->database, schema), named->schema);
     }

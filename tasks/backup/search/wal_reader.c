@@ -90,7 +90,7 @@ static status read_piece(struct reading *reading, uint64_t end_lsn, struct error
     if (result == OK)
         take_lines(reading, text, end_lsn);
     if (code == 1)
-        str_append(reading->fault, sizeof reading->fault, "%.*s", (int)strcspn(errors, "\n"), errors);
+        STR_ADD(reading->fault, "%.*s", (int)strcspn(errors, "\n"), errors);
     fclose(text);
     return result;
 }
@@ -103,8 +103,7 @@ static status read_segment(struct reading *reading, uint64_t segment, struct err
     status result = check_running(error);
     reading->fault[0] = '\0';
     if (!is_there)
-        str_append(reading->fault, sizeof reading->fault, "the segment at %s is missing",
-                   lsn_text(segment * size, position));
+        STR_ADD(reading->fault, "the segment at %s is missing", lsn_text(segment * size, position));
     for (uint64_t end = step; end <= size && result == OK && !reading->has_ended && reading->fault[0] == '\0';
          end += step)
         result = read_piece(reading, segment * size + end, error);

@@ -116,8 +116,7 @@ static status find_monetary(const struct restored *restored, struct contents *co
     auto_clear PGresult *found = restored_ask(restored, contents->tables.database, BACKUP_RESTORE_MONETARY_SQL, error);
     if (found == NULL)
         return FAILED;
-    snprintf(contents->monetary, sizeof contents->monetary, "%s",
-             PQntuples(found) == 1 ? row_text(found, 0, ONLY_COLUMN) : "");
+    STR_SET(contents->monetary, "%s", PQntuples(found) == 1 ? row_text(found, 0, ONLY_COLUMN) : "");
     return OK;
 }
 
@@ -125,7 +124,7 @@ static status look_at_database(const struct restored *restored, struct contents 
     auto_clear PGresult *found = restored_ask(restored, contents->tables.database, BACKUP_RESTORE_DATABASE_SQL, error);
     if (found == NULL)
         return FAILED;
-    snprintf(contents->encoding, sizeof contents->encoding, "--encoding=%s", row_text(found, 0, "encoding"));
+    STR_SET(contents->encoding, "--encoding=%s", row_text(found, 0, "encoding"));
     if (contents->tables.names == NULL) {
         contents->has_unlogged = row_bool(found, 0, "has_unlogged");
         contents->has_own_rights = row_bool(found, 0, "has_own_rights");

@@ -5,7 +5,6 @@
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/named.h"
@@ -43,9 +42,9 @@ status dump_file_check(struct dump_file *ret_file, const char *path, struct erro
     file.is_stream = exists && !S_ISREG(file.before.st_mode);
     file.has_data = S_ISREG(file.before.st_mode) && file.before.st_size > 0;
     if (!exists || file.is_stream || realpath(path, file.path) == NULL)
-        snprintf(file.path, sizeof file.path, "%s", path);
+        STR_SET(file.path, "%s", path);
     file.is_roots = file.is_roots && is_safe(file.path, &is_new); /* /dev/stdout can lead anywhere */
-    snprintf(directory, sizeof directory, "%s", file.path);
+    STR_SET(directory, "%s", file.path);
     if ((exists && access(path, W_OK) != 0) || (!file.is_stream && access(dirname(directory), W_OK | X_OK) != 0))
         return tell_failure(path, errno, error);
     *ret_file = file;

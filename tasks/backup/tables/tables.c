@@ -1,7 +1,6 @@
 #include "tasks/backup/tables/tables.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/controls.h"
 #include "base/memory.h"
@@ -32,13 +31,12 @@ struct search {
 static void add_character(struct name_part *part, char character, bool is_quoted, bool *is_pattern) {
     bool is_wildcard = !is_quoted && (character == '*' || character == '?');
     int folded = !is_quoted && character >= 'A' && character <= 'Z' ? character - 'A' + 'a' : character;
-    str_append(part->typed, sizeof part->typed, "%c", character);
-    str_append(part->folded, sizeof part->folded, "%c", folded);
+    STR_ADD(part->typed, "%c", character);
+    STR_ADD(part->folded, "%c", folded);
     if (is_wildcard)
-        str_append(part->pattern, sizeof part->pattern, "%s", character == '*' ? ".*" : ".");
+        STR_ADD(part->pattern, "%s", character == '*' ? ".*" : ".");
     else
-        str_append(part->pattern, sizeof part->pattern, "%s%c",
-                   strchr("\\^$.|?*+()[]{}", character) != NULL ? "\\" : "", folded);
+        STR_ADD(part->pattern, "%s%c", strchr("\\^$.|?*+()[]{}", character) != NULL ? "\\" : "", folded);
     *is_pattern = *is_pattern || is_wildcard;
 }
 
@@ -54,7 +52,7 @@ static const char *read_part(struct name_part *ret_part, const char *at, bool *i
         at += *at == '"';
         add_character(ret_part, *at, is_quoted, is_pattern);
     }
-    str_append(ret_part->pattern, sizeof ret_part->pattern, "$");
+    STR_ADD(ret_part->pattern, "$");
     return is_quoted ? NULL : at;
 }
 
@@ -120,7 +118,7 @@ static void find_nearest(PGconn *connection, const char *text, char ret_name[sta
         names[i] = row_text(found, i, ONLY_COLUMN);
     const char *nearest = nearest_name(name.table.typed, names);
     if (nearest != NULL)
-        snprintf(ret_name, 64, "%s", nearest);
+        str_print(ret_name, 64, "%s", nearest);
 }
 
 /* ---- which database ---- */
@@ -146,7 +144,7 @@ static status look_into(struct search *search, PGconn *connection, const char *d
                   ON_ONE_LINE(database), names[0]);
         return error_hint(error, "Name one of them: --database %s", SHELL_QUOTE(database));
     }
-    snprintf(chosen, sizeof search->tables->database, "%s", database);
+    str_print(chosen, sizeof search->tables->database, "%s", database);
     return OK;
 }
 
@@ -168,7 +166,7 @@ static status tell_missing(struct search *search, struct error *error) {
     for (int i = 0; names[i] != NULL; i++) {
         if (search->is_found[i])
             continue;
-        str_append(missing, sizeof missing, "%s\"%s\"", first >= 0 ? " or " : "", names[i]);
+        STR_ADD(missing, "%s\"%s\"", first >= 0 ? " or " : "", names[i]);
         first = first >= 0 ? first : i;
     }
     if (first < 0)
@@ -202,7 +200,7 @@ static status choose_database(struct search *search, PGconn *connection, struct 
     for (int i = 0; i < PQntuples(names) && result == OK && has_tables; i++)
         result = visit(search, row_text(names, i, ONLY_COLUMN), error);
     if (!has_tables)
-        snprintf(search->tables->database, sizeof search->tables->database, "%s", only);
+        STR_SET(search->tables->database, "%s", only);
     return result == OK && search->tables->database[0] == '\0' ? tell_missing(search, error) : result;
 }
 

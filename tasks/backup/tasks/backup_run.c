@@ -4,7 +4,6 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -235,7 +234,7 @@ static status run_behind_archiver(const struct backups *backups, const char *pri
     options[last] = timeout;
     status result = FAILED;
     for (unsigned i = 0; i < ARCHIVER_TRIES; i++) {
-        snprintf(timeout, sizeof timeout, "--archive-timeout=%llu", (unsigned long long)timeout_s);
+        STR_SET(timeout, "--archive-timeout=%llu", (unsigned long long)timeout_s);
         result = backups_run(backups, "backup", options, error);
         nsec failed_at = time_now();
         if (result == OK || strstr(error->text, "was not archived before") == NULL ||
@@ -290,7 +289,7 @@ bool label_zone_find(const char *failure, long east_s, char ret_zone[static LABE
         return false;
     long minutes = labs(wanted_s) / 60;
     /* In TZ, a minus means east. */
-    snprintf(ret_zone, LABEL_ZONE_MAX, "LABEL%c%ld:%02ld", wanted_s > 0 ? '-' : '+', minutes / 60, minutes % 60);
+    str_print(ret_zone, LABEL_ZONE_MAX, "LABEL%c%ld:%02ld", wanted_s > 0 ? '-' : '+', minutes / 60, minutes % 60);
     return true;
 }
 
@@ -402,8 +401,8 @@ static status check_newest(const struct backups *backups, const char *primary, s
         return backup_manifest_check_new(backups, last.label, error);
     aftermath->is_damaged = true;
     const char *self = backups->config->member;
-    snprintf(aftermath->remedy, sizeof aftermath->remedy, "Check the disk of %s. Then%s: ttorch reclone %s", self,
-             strcmp(self, primary) == 0 ? " switch over to an intact standby, and run" : "", self);
+    STR_SET(aftermath->remedy, "Check the disk of %s. Then%s: ttorch reclone %s", self,
+            strcmp(self, primary) == 0 ? " switch over to an intact standby, and run" : "", self);
     return error_set(error, "the data of %s has pages with wrong checksums, so the backup %s is damaged", self,
                      last.label);
 }
@@ -432,9 +431,9 @@ static status check_not_replaced(const struct backups *backups, const struct clu
     uint32_t newest = archive_index_newest_wal(&index);
     if (newest < own->newest_timeline + TIMELINES_FREE)
         return OK;
-    snprintf(aftermath->remedy, sizeof aftermath->remedy,
-             "If it was, stop ttorchd at this site. If not, restore the link, or remove the members of site %s.",
-             text_of(silent, "name"));
+    STR_SET(aftermath->remedy,
+            "If it was, stop ttorchd at this site. If not, restore the link, or remove the members of site %s.",
+            text_of(silent, "name"));
     return error_set(error, "the archive has timeline %u, so site %s may have been recovered without this one", newest,
                      text_of(silent, "name"));
 }
@@ -818,7 +817,7 @@ static void add_text(json_t *report, const char *name, const char *text, int mos
     char cut[ERROR_TEXT_MAX];
     while (most > 0 && strlen(text) > (size_t)most && (text[most] & 0xC0) == 0x80) /* within a character */
         most--;
-    snprintf(cut, sizeof cut, "%.*s", most, text);
+    STR_SET(cut, "%.*s", most, text);
     if (json_object_set_new(report, name, json_string(cut)) == 0)
         return;
     for (char *at = cut; *at != '\0'; at++)

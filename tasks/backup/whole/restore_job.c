@@ -6,7 +6,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -64,9 +63,9 @@ static bool skips_timeline(const struct cluster_status *own, uint32_t restored) 
 static void tell_trouble(const struct member_status *member, char told[static ERROR_TEXT_MAX]) {
     if (*member->trouble == '\0' ||
         strcmp(member->trouble, text_of(json_array_get(member->problems, 0), "text")) == 0 ||
-        strncmp(told, member->trouble, ERROR_TEXT_MAX - 1) == 0)
+        strncmp(told, member->trouble, ERROR_TEXT_MAX - 8) == 0)
         return;
-    snprintf(told, ERROR_TEXT_MAX, "%s", member->trouble);
+    str_print(told, ERROR_TEXT_MAX, "%s", member->trouble);
     fprintf(stderr, "ttorch: warning: %s reports: %s\n", member->name, told);
 }
 
@@ -92,7 +91,7 @@ int whole_watch(const struct client *client, uint32_t restored, bool replaces_re
         if (!is_primary && !(replaces_restore && row_where(self->problems, "kind", "restore_stuck") != NULL))
             tell_trouble(self, trouble);
         done = is_primary && (look_at_standbys(own, told) || restore_job_is_unwatched());
-        snprintf(why, sizeof why, "%s", own->waiting);
+        STR_SET(why, "%s", own->waiting);
     }
     if (done)
         return EXIT_SUCCESS;

@@ -56,12 +56,12 @@ bool kept_read(struct kept *ret_kept, const struct backups *backups) {
                               .followed = (uint32_t)number_of(note, "followed"),
                               .system_identifier = number_of(note, "system_identifier"),
                               .is_foreign = json_is_true(json_object_get(note, "foreign"))};
-    snprintf(ret_kept->target, sizeof ret_kept->target, "%s", text_of(note, "target"));
-    snprintf(ret_kept->tablespaces, sizeof ret_kept->tablespaces, "%s", text_of(note, "tablespaces"));
-    snprintf(ret_kept->needs, sizeof ret_kept->needs, "%s", text_of(note, "needs"));
+    STR_SET(ret_kept->target, "%s", text_of(note, "target"));
+    STR_SET(ret_kept->tablespaces, "%s", text_of(note, "tablespaces"));
+    STR_SET(ret_kept->needs, "%s", text_of(note, "needs"));
     ret_kept->has_all_libraries = json_is_true(json_object_get(note, "has_all_libraries"));
-    snprintf(ret_kept->outdated, sizeof ret_kept->outdated, "%s", text_of(note, "outdated"));
-    snprintf(ret_kept->repository, sizeof ret_kept->repository, "%s", text_of(note, "repository"));
+    STR_SET(ret_kept->outdated, "%s", text_of(note, "outdated"));
+    STR_SET(ret_kept->repository, "%s", text_of(note, "repository"));
     return true;
 }
 
@@ -84,7 +84,7 @@ void kept_list_directories(const struct backups *backups, const struct kept *kep
     if (snprintf(ret_text, KEPT_LIST_MAX, "%s%s%s", directory, joint, tablespaces) < KEPT_LIST_MAX)
         return;
     printf("The restored data is in %s%s%s.\n", directory, joint, tablespaces);
-    snprintf(ret_text, KEPT_LIST_MAX, "the restored data that is named above");
+    str_print(ret_text, KEPT_LIST_MAX, "the restored data that is named above");
 }
 
 status kept_hint(const struct backups *backups, const struct kept *kept, struct error *error) {

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/memory.h"
@@ -139,7 +138,7 @@ static status note_taken(const struct attempt *attempt, struct error *error) {
         return FAILED;
     FILE *out = STR_STREAM_REQUIRED(&text);
     fputs(before != NULL ? before : "", out);
-    for (struct saved_line *line = attempt->saved->lines; line < attempt->saved->end; line++) {
+    for (struct saved_line *line = attempt->saved->lines; line != NULL && line < attempt->saved->end; line++) {
         if (line->is_tried && line->state == SAVED_RESTORED)
             fprintf(out, "%s %s %s\n", line->scope, line->name, line->value);
         line->is_tried = false;
@@ -275,7 +274,7 @@ static status record_lines(void *user, struct saved_line *const *lines, size_t c
 static void note_result(struct saved_line *line, status result, const struct error *error) {
     line->state = result == OK ? SAVED_RESTORED : SAVED_WAITS;
     line->is_tried = true;
-    snprintf(line->why, sizeof line->why, "%s", result == OK ? "" : error->text);
+    STR_SET(line->why, "%s", result == OK ? "" : error->text);
 }
 
 static void record_core(const struct attempt *attempt, struct saved_line *line) {
@@ -340,10 +339,10 @@ static bool was_closed(const struct saved *saved) {
 /* Returns true if the line belongs into a change of the cluster's settings. It deals with all others itself. */
 static bool sort_line(const struct attempt *attempt, struct saved_line *line) {
     if (str_starts_with(line->name, "pg_hba") && saved_is_setting(line) && was_closed(attempt->saved)) {
-        snprintf(line->why, sizeof line->why,
-                 "the backup lacks the access rules, because they still waited after an earlier restore. Put yours in "
-                 "place of the two lines in " RESTORE_SETTINGS_FILE
-                 " that reject everybody, each in the form " RULE_EXAMPLE);
+        STR_SET(line->why,
+                "the backup lacks the access rules, because they still waited after an earlier restore. Put yours in "
+                "place of the two lines in " RESTORE_SETTINGS_FILE
+                " that reject everybody, each in the form " RULE_EXAMPLE);
         return false;
     }
     if (strcmp(line->scope, SAVED_TOKEN) == 0)
@@ -352,13 +351,13 @@ static bool sort_line(const struct attempt *attempt, struct saved_line *line) {
         record_authority(attempt, line);
     if (strcmp(line->scope, SAVED_HOST) == 0) {
         line->state = own_file_sets(attempt, line->name) ? SAVED_NEEDLESS : SAVED_WAITS;
-        snprintf(line->why, sizeof line->why, "only the settings file of each host can set this");
+        STR_SET(line->why, "only the settings file of each host can set this");
     }
     if (!saved_is_setting(line) || (line->state = compare_with_cluster(attempt, line)) != SAVED_WAITS)
         return false;
     const char *obstacle = find_obstacle(attempt, line);
     if (obstacle != NULL)
-        snprintf(line->why, sizeof line->why, "%s", obstacle);
+        STR_SET(line->why, "%s", obstacle);
     else if (config_is_core(line->name))
         record_core(attempt, line);
     return obstacle == NULL && !config_is_core(line->name);
@@ -381,7 +380,7 @@ static bool lacks_rules(const struct saved *saved) {
 }
 
 static void name_reason(struct attempt *attempt) {
-    snprintf(attempt->reason, sizeof attempt->reason, "restored from the backup %s", find_backup(attempt->saved)->name);
+    STR_SET(attempt->reason, "restored from the backup %s", find_backup(attempt->saved)->name);
 }
 
 static void record_due(struct attempt *attempt) {

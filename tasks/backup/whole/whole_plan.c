@@ -3,7 +3,6 @@
 #include <gnu/libc-version.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/platform/layout.h"
@@ -40,7 +39,7 @@ static bool add_need(struct kept *kept, const struct need *need) {
     fclose(out);
     if (strlen(kept->needs) + strlen(line) >= sizeof kept->needs)
         return false;
-    str_append(kept->needs, sizeof kept->needs, "%s", line);
+    STR_ADD(kept->needs, "%s", line);
     return true;
 }
 
@@ -51,7 +50,7 @@ static void list_settings(const struct restored *restored, struct kept *kept) {
         struct need need = {.kind = NEED_SETTING};
         char value[200] = "";
         inherited_read_of_backup(restored->directory, names[i], value, sizeof value);
-        snprintf(need.name, sizeof need.name, "%.30s=%s", names[i], value);
+        STR_SET(need.name, "%.30s=%s", names[i], value);
         if (value[0] != '\0')
             (void)add_need(kept, &need);
     }
@@ -63,8 +62,8 @@ static status list_locales(const struct restored *restored, struct kept *kept, s
         return FAILED;
     for (int i = 0; i < PQntuples(found); i++) {
         struct need need = {.kind = NEED_LOCALE};
-        snprintf(need.name, sizeof need.name, "%s", row_text(found, i, "name"));
-        snprintf(need.user, sizeof need.user, "the database %s", row_text(found, i, "database"));
+        STR_SET(need.name, "%s", row_text(found, i, "name"));
+        STR_SET(need.user, "the database %s", row_text(found, i, "database"));
         (void)add_need(kept, &need);
     }
     return OK;
@@ -79,10 +78,9 @@ static bool list_libraries(const struct restored *restored, const char *database
     bool has_all = found != NULL;
     for (int i = 0; has_all && i < PQntuples(found); i++) {
         struct need need = {.kind = NEED_LIBRARY};
-        snprintf(need.name, sizeof need.name, "%s", row_text(found, i, "name"));
-        str_append(need.state, sizeof need.state, "%s%s%s", row_text(found, i, "path"), path[0] != '\0' ? ":" : "",
-                   path);
-        snprintf(need.user, sizeof need.user, "the database %s", database);
+        STR_SET(need.name, "%s", row_text(found, i, "name"));
+        STR_ADD(need.state, "%s%s%s", row_text(found, i, "path"), path[0] != '\0' ? ":" : "", path);
+        STR_SET(need.user, "the database %s", database);
         has_all = add_need(kept, &need);
     }
     return has_all;
@@ -106,7 +104,7 @@ static status search_databases(const struct restored *restored, struct kept *kep
             continue;
         auto_clear PGresult *found = restored_ask(restored, database, sql, NULL);
         if (PQntuples(found) > 0)
-            snprintf(kept->outdated, sizeof kept->outdated, "%s", database);
+            STR_SET(kept->outdated, "%s", database);
     }
     return restored_is_interrupted() ? error_set(error, "interrupted; nothing was changed") : OK;
 }
@@ -156,10 +154,10 @@ static void find_lacks(struct host_lacks *ret_lacks, const struct backups *backu
     join_find_lacks(ret_lacks, needs, finds_libraries ? programs : NULL, true);
     for (const char *at = kept->needs; (at = need_read(at, &need)) != NULL;)
         if (need.kind == NEED_SETTING && !is_accepted(programs, need.name))
-            str_append(ret_lacks->missing, sizeof ret_lacks->missing, "%sthe time zone or locale for the server's %s%s",
-                       ret_lacks->missing[0] != '\0' ? "; " : "", need.name,
-                       str_starts_with(need.name, "timezone=") ? STR_FORMAT(" (%s)", packages_install_time_zones().text)
-                                                               : "");
+            STR_ADD(ret_lacks->missing, "%sthe time zone or locale for the server's %s%s",
+                    ret_lacks->missing[0] != '\0' ? "; " : "", need.name,
+                    str_starts_with(need.name, "timezone=") ? STR_FORMAT(" (%s)", packages_install_time_zones().text)
+                                                            : "");
 }
 
 status restore_needs_check(const struct backups *backups, const struct kept *kept, bool accepts, struct error *error) {
@@ -287,8 +285,8 @@ status whole_plan_make(struct restore_plan *ret_plan, struct kept *ret_kept, con
     if (check_next(backups, error) != OK || restore_plan_make(ret_plan, backups, client, target, error) != OK)
         return FAILED;
     struct kept kept = {.followed = ret_plan->lineage->line.newest, .is_foreign = ret_plan->lineage->is_foreign};
-    snprintf(kept.target, sizeof kept.target, "%s%s", strcmp(target->type, "xid") == 0 ? "just after transaction " : "",
-             target->value != NULL ? target->value : "the end of its archive");
+    STR_SET(kept.target, "%s%s", strcmp(target->type, "xid") == 0 ? "just after transaction " : "",
+            target->value != NULL ? target->value : "the end of its archive");
     kept.system_identifier = kept.is_foreign ? find_identifier(backups) : 0;
     status result = is_staging ? OK : check_members(own, &kept, error);
     if (result == OK)

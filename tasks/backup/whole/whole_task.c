@@ -155,12 +155,12 @@ static status whole_copy_make(const struct backups *backups, const struct restor
         restored_remove(&restored);
         return FAILED;
     }
-    snprintf(kept->tablespaces, sizeof kept->tablespaces, "%s", restored.tablespaces);
+    STR_SET(kept->tablespaces, "%s", restored.tablespaces);
     disks_keep(kept->tablespaces);
     if (rmdir(kept->tablespaces) != 0)
         printf("Restored tablespaces are in %s, not in their former locations.\n", kept->tablespaces);
     if (restored.gap_lsn != 0)
-        snprintf(kept->target, sizeof kept->target, "the gap in its archive at %s", lsn_text(restored.gap_lsn, gap));
+        STR_SET(kept->target, "the gap in its archive at %s", lsn_text(restored.gap_lsn, gap));
     if (kept_write(backups, kept, error) != OK)
         return FAILED;
     place_leave();

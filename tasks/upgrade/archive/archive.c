@@ -58,7 +58,7 @@ static bool find_waiting(const struct task *task, char ret_name[static NAME_SIZE
     DIRECTORY_FOREACH(entry, marks) {
         const char *suffix = strrchr(entry.name, '.');
         if (suffix != NULL && strcmp(suffix, ".ready") == 0 && strcmp(entry.name, ret_name) > 0)
-            snprintf(ret_name, NAME_SIZE, "%.*s", (int)(suffix - entry.name), entry.name);
+            str_print(ret_name, NAME_SIZE, "%.*s", (int)(suffix - entry.name), entry.name);
     }
     return ret_name[0] != '\0';
 }

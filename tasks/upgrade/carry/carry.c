@@ -196,7 +196,7 @@ static status sequences_carry(struct sequences *sequences, struct pass *pass, st
     if (sequences->batches == NULL || !known_has(known, "schema", sequences->schema)) {
         if (list_batches(sequences, error) != OK)
             return FAILED;
-        snprintf(sequences->schema, STAMP_MAX, "%s", json_string_value(json_object_get(known, "schema")));
+        str_print(sequences->schema, STAMP_MAX, "%s", json_string_value(json_object_get(known, "schema")));
     }
     if (PQntuples(sequences->batches) == 0)
         return OK;
@@ -370,7 +370,7 @@ static status carry_object_batch(const struct database *database, const char *ba
     auto_pairs struct pairs pairs = pairs_make(&answers);
     EACH_PAIR(pair, pairs) {
         if (!pair_agrees(&answers, pair, "value"))
-            str_append(oids, sizeof oids, "%s%s", oids[0] != '\0' ? "," : "", pair->key);
+            STR_ADD(oids, "%s%s", oids[0] != '\0' ? "," : "", pair->key);
     }
     return oids[0] != '\0' ? copy_contents(database, oids, error) : OK;
 }

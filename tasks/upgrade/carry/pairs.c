@@ -1,7 +1,6 @@
 #include "tasks/upgrade/carry/pairs.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/memory.h"
 #include "base/str.h"

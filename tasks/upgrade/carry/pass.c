@@ -15,7 +15,7 @@ status stamp_ask(PGconn *connection, const char *sql, char ret_stamp[static STAM
     auto_clear PGresult *result = db_ask(connection, sql, NULL, error);
     if (result == NULL)
         return FAILED;
-    snprintf(ret_stamp, STAMP_MAX, "%s", row_text(result, 0, ONLY_COLUMN));
+    str_print(ret_stamp, STAMP_MAX, "%s", row_text(result, 0, ONLY_COLUMN));
     return OK;
 }
 

@@ -47,8 +47,8 @@ static status add_parts(const struct digest *digest, const struct database *data
     for (uint64_t page = 0; page == 0 || page < live->pages || page < side->pages; page += PART_PAGES) {
         char from[32], to[32];
         auto_answers struct answers answers = {0};
-        snprintf(from, sizeof from, "(%" PRIu64 ",0)", page);
-        snprintf(to, sizeof to, "(%" PRIu64 ",0)", page + PART_PAGES);
+        STR_SET(from, "(%" PRIu64 ",0)", page);
+        STR_SET(to, "(%" PRIu64 ",0)", page + PART_PAGES);
         if (answers_ask(&answers, database, sql, DB_PARAMETERS(digest->name, from, to), error) != OK)
             return FAILED;
         add_part(live, answers.live, page == 0);

@@ -109,7 +109,7 @@ static void add_need(struct disks *disks, const char *path, uint64_t bytes) {
         disk->free_bytes = space.left_bytes;
         disk->spared_bytes = room_spared_by_side(space.size_bytes);
         if (realpath(path, disk->path) == NULL)
-            snprintf(disk->path, sizeof disk->path, "%s", path);
+            STR_SET(disk->path, "%s", path);
     }
     disk->needed_bytes += bytes;
 }
@@ -339,8 +339,8 @@ static status receipt_make(struct receipt *ret_receipt, const struct task *task,
             return FAILED;
         digest += part;
     }
-    snprintf(ret_receipt->text, sizeof ret_receipt->text, "%u %u %d %d %" PRIu64 "\n", order->live_major,
-             order->side_major, order->in_place, order->is_keeper, digest);
+    STR_SET(ret_receipt->text, "%u %u %d %d %" PRIu64 "\n", order->live_major, order->side_major, order->in_place,
+            order->is_keeper, digest);
     return OK;
 }
 

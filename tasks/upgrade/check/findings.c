@@ -46,10 +46,10 @@ json_t *findings_add_objects(json_t *findings, enum finding_level level, const c
         const char *name = json_string_value(json_array_get(objects, named));
         if (named > 0 && strlen(error.text) + strlen(name) + 2 > ROOM_FOR_NAMES)
             break;
-        str_append(error.text, sizeof error.text, "%s %s", named > 0 ? "," : "", name);
+        STR_ADD(error.text, "%s %s", named > 0 ? "," : "", name);
     }
     if (named < count)
-        str_append(error.text, sizeof error.text, " and %zu more", count - named);
+        STR_ADD(error.text, " and %zu more", count - named);
     json_t *finding = findings_add(findings, level, topic, &error);
     if (database != NULL)
         json_object_set_new(finding, "database", finding_string(database));

@@ -27,7 +27,7 @@ bool installed_check_programs(const struct task *task, json_t *findings) {
     }
     for (size_t i = 0; i < sizeof programs / sizeof *programs; i++)
         if (access(STR_FORMAT("%s/%s", directory, programs[i]), X_OK) != 0)
-            str_append(missing, sizeof missing, "%s%s", *missing != '\0' ? ", " : "", programs[i]);
+            STR_ADD(missing, "%s%s", *missing != '\0' ? ", " : "", programs[i]);
     if (*missing == '\0')
         return true;
     error_set(&error, "PostgreSQL %u lacks %s in %s", major, missing, directory);

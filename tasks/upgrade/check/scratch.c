@@ -4,7 +4,6 @@
 
 #include "base/directory.h"
 #include "base/path.h"
-#include "base/platform/platform.h"
 #include "pgctl/host/side_files.h"
 #include "tasks/upgrade/side/clone.h"
 #include "tasks/upgrade/side/convert.h"

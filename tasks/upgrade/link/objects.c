@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <jansson.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -41,7 +40,7 @@ static status alter_table(PGconn *session, const char *name, const char *identit
     auto_clear PGresult *answer = db_try(session, sql);
     const char *text = PQresultErrorField(answer, PG_DIAG_MESSAGE_PRIMARY);
     if (identities_is_busy(answer))
-        snprintf(ret_busy, IDENTITIES_NAME_MAX, "%s", name);
+        str_print(ret_busy, IDENTITIES_NAME_MAX, "%s", name);
     else if (PQresultStatus(answer) != PGRES_COMMAND_OK)
         return error_set(error, "could not set the replica identity of %s in database %s: %s", name, PQdb(session),
                          text != NULL ? text : "the connection was lost");
@@ -112,7 +111,7 @@ static status change_tables(PGconn *session, const char *list_sql, char busy[sta
         sql_owned char *sql = OBJECTS_CHANGE_TABLE_SQL(row_text(tables, i, "command"));
         auto_clear PGresult *answer = db_try(session, sql);
         if (identities_is_busy(answer))
-            snprintf(busy, IDENTITIES_NAME_MAX, "%s", row_text(tables, i, "name"));
+            str_print(busy, IDENTITIES_NAME_MAX, "%s", row_text(tables, i, "name"));
         else if (!db_has_succeeded(answer))
             result = db_fail(session, answer, error);
     }

@@ -22,7 +22,7 @@
 /* ---- slots ---- */
 
 void link_slot_name(unsigned major, const struct database *database, char ret_name[static LINK_SLOT_MAX]) {
-    snprintf(ret_name, LINK_SLOT_MAX, UPGRADE_SLOT "_from_%u_%" PRIu32, major, database->oid);
+    str_print(ret_name, LINK_SLOT_MAX, UPGRADE_SLOT "_from_%u_%" PRIu32, major, database->oid);
 }
 
 status link_slot_create(PGconn *session, unsigned major, const struct database *database, uint64_t *ret_lsn,

@@ -111,7 +111,7 @@ static void read_progress(void *user, const char *line) {
     }
     for (size_t i = 0; i < sizeof with_data / sizeof *with_data; i++)
         if (strstr(line, with_data[i]) != NULL)
-            snprintf(copying->skipped, sizeof copying->skipped, "%s", line);
+            STR_SET(copying->skipped, "%s", line);
 }
 
 /* pg_basebackup refuses a tablespace that is created later, because its location is not empty. */

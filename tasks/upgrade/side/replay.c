@@ -80,7 +80,7 @@ static status copy_primary(struct task *task, PGconn *live, struct error *error)
     char conninfo[STR_FORMAT_SIZE] = "";
     db_add_keyword(conninfo, sizeof conninfo, "host", task->live.socket_directory);
     db_add_keyword(conninfo, sizeof conninfo, "user", task->live.user);
-    str_append(conninfo, sizeof conninfo, "port=%u application_name=" UPGRADE_NAME, task->live.port);
+    STR_ADD(conninfo, "port=%u application_name=" UPGRADE_NAME, task->live.port);
     clone_find_copy(task, &copy);
     if (db_run(live, "SELECT pg_create_physical_replication_slot('" REPLAY_SLOT "', true)", error) != OK ||
         clone_make(task, &copy, live, conninfo, REPLAY_SLOT, error) != OK)
@@ -228,10 +228,10 @@ status replay_keep_level(struct replay *replay, bool has_started, struct error *
     if (replay_catch_up(replay, &is_level, error) != OK)
         return FAILED;
     if (is_level != (task->report.state == TASK_READY) || !has_started || !is_level) {
-        snprintf(task->report.step, sizeof task->report.step, "%s",
-                 is_level            ? ""
-                 : replay->is_behind ? "waiting for the standby to catch up"
-                                     : "replaying WAL");
+        STR_SET(task->report.step, "%s",
+                is_level            ? ""
+                : replay->is_behind ? "waiting for the standby to catch up"
+                                    : "replaying WAL");
         task_tell(task, is_level ? TASK_READY : TASK_RUNS);
     }
     return OK;

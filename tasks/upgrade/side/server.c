@@ -78,8 +78,7 @@ static char *collect(const struct task *task) {
     auto_free struct config *config = sparse_clone(task->config, sizeof *config);
     char *text = NULL;
     FILE *out = STR_STREAM_REQUIRED(&text);
-    snprintf(config->postgresql.data_directory, sizeof config->postgresql.data_directory, "%.*s", PATH_MAX_LENGTH,
-             live);
+    STR_SET(config->postgresql.data_directory, "%.*s", PATH_MAX_LENGTH, live);
     print_lines(out, file_read(STR_FORMAT("%s/" PG_CONF, live)), MANAGED_LINE);
     print_lines(out, rejected_collect(config, SOURCE_FILES), "");
     print_lines(out, read_own_file(live), "");
@@ -485,7 +484,7 @@ static bool runs_as(const struct pg_server *server, const char *first_line) {
 static void make_first_line(char line[static FIRST_LINE_MAX], const struct task *task, enum server_role role,
                             const char *const more[]) {
     const struct config *config = task->config;
-    snprintf(line, FIRST_LINE_MAX, "# Role %u, copy %llu", role, (unsigned long long)task->order.copy);
+    str_print(line, FIRST_LINE_MAX, "# Role %u, copy %llu", role, (unsigned long long)task->order.copy);
     if (role == SERVER_ROLE_PRIMARY)
         str_append(line, FIRST_LINE_MAX, ", TLS %d, slots keep %llu, on %.1000s", config->replication.tls,
                    (unsigned long long)config->postgresql.slot_keep_bytes, config->postgresql.listen_addresses);

@@ -29,7 +29,7 @@ static status drop_stale_slots(struct task *task, struct error *error) {
     char wanted[DATA_MEMBERS_MAX * (SLOT_NAME_MAX + 1)] = "", name[SLOT_NAME_MAX];
     for (unsigned i = 0; i < task->order.members_count; i++) {
         slot_name(name, task->order.members[i].name);
-        str_append(wanted, sizeof wanted, "%s ", name);
+        STR_ADD(wanted, "%s ", name);
     }
     sql_owned char *sql = SIDE_DROP_STALE_SLOTS_SQL(wanted);
     return server_ask(&task->side, sql, NULL, error);
@@ -53,7 +53,7 @@ status side_carry_password(const struct task *task, PGconn *live, PGconn *side, 
 }
 
 void side_standby_name(const struct task *task, const char *member, char ret_name[static 64]) {
-    snprintf(ret_name, 64, "side%llu_%s", (unsigned long long)task->order.copy, member);
+    str_print(ret_name, 64, "side%llu_%s", (unsigned long long)task->order.copy, member);
 }
 
 status side_prepare_switch(struct task *task, struct error *error) {

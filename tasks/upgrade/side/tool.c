@@ -18,7 +18,7 @@ static struct subprocess describe_program(const struct tool *tool, const char *p
     memcpy(argv, tool->argv, count * sizeof *argv);
     argv[0] = path;
     /* pg_upgrade logs in to two versions, so it gets the settings that all versions know. */
-    const char *variable = strcmp(tool->argv[0], "postgres") != 0 ? sql_program_variable("psql") : NULL;
+    const char *variable = count > 0 && strcmp(tool->argv[0], "postgres") != 0 ? sql_program_variable("psql") : NULL;
     return (struct subprocess){.argv = argv,
                                .output = STREAM_KEPT,
                                .errors = STREAM_KEPT,

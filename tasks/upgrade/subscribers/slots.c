@@ -30,10 +30,10 @@ bool slots_are_in(const char *data_directory) {
 /* ---- which slots can be moved ---- */
 
 static const char *removal_of(const struct task *task, const char *name, char ret_text[static 200]) {
-    snprintf(ret_text, 200, "SELECT pg_drop_replication_slot('%s')", name); /* for the user to type */
+    str_print(ret_text, 200, "SELECT pg_drop_replication_slot('%s')", name); /* for the user to type */
     for (unsigned i = 0; i < task->order.subscribers_count; i++)
         if (!task->order.subscribers[i].dropped && strcmp(task->order.subscribers[i].name, name) == 0)
-            snprintf(ret_text, 200, "ttorch slot drop %s", name);
+            str_print(ret_text, 200, "ttorch slot drop %s", name);
     return ret_text;
 }
 
@@ -94,7 +94,7 @@ static status find_late_reader(PGconn *live, uint64_t end, char ret_name[static 
         db_ask(live, SLOTS_FIRST_LATE_SQL, DB_PARAMETERS(STR_FORMAT("%llu", (unsigned long long)end)), error);
     if (late == NULL)
         return FAILED;
-    snprintf(ret_name, 64, "%s", row_text(late, 0, ONLY_COLUMN));
+    str_print(ret_name, 64, "%s", row_text(late, 0, ONLY_COLUMN));
     return OK;
 }
 
@@ -148,7 +148,7 @@ char *slots_describe(const struct task *task, PGconn *live, struct error *error)
     char kept[SUBSCRIBERS_MAX * 65 + 1] = "";
     for (unsigned i = 0; i < task->order.subscribers_count; i++)
         if (!task->order.subscribers[i].dropped)
-            str_append(kept, sizeof kept, "%s ", task->order.subscribers[i].name);
+            STR_ADD(kept, "%s ", task->order.subscribers[i].name);
     return script_ask(live, SLOTS_DESCRIBE_SQL, DB_PARAMETERS(STR_FORMAT("%u", task->side.major), kept), error);
 }
 

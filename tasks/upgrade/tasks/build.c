@@ -178,8 +178,8 @@ static status await_rows(struct task *task, struct database *database, struct er
             return FAILED;
         uint64_t tables = row_number(row, 0, "tables"), ready = row_number(row, 0, "ready");
         char step[sizeof task->report.step];
-        snprintf(step, sizeof step, "copying rows: %" PRIu64 " of %" PRIu64 " tables in database %.40s", ready, tables,
-                 database->name);
+        STR_SET(step, "copying rows: %" PRIu64 " of %" PRIu64 " tables in database %.40s", ready, tables,
+                database->name);
         bool is_new = strcmp(step, task->report.step) != 0;
         bool is_copying =
             row_number(row, 0, "copying") + row_number(row, 0, "waiting") != 0 && row_number(row, 0, "applying") != 0;

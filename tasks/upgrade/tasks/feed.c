@@ -164,11 +164,10 @@ static status look(struct feed *feed, struct error *error) {
         return FAILED;
     link_report_trouble(task, stopped != NULL ? stopped->name : NULL);
     task->report.lag_bytes = progress.end - progress.applied;
-    strncpy(task->report.step,
+    STR_SET(task->report.step, "%s",
             task->report.state == TASK_READY   ? (feed->has_dropped_slots ? DROPPED_WORDS : "")
             : task->report.findings_count != 0 ? "it does not apply changes"
-                                               : "catching up",
-            sizeof task->report.step);
+                                               : "catching up");
     if (memcmp(&before, &task->report, sizeof before) != 0)
         task_tell(task, task->report.state);
     return record_applied(feed, error);
@@ -190,6 +189,7 @@ static status spare_disk(struct feed *feed, struct error *error) {
 /* Checks all databases at first. Each check needs a login, so later calls take one database after another. */
 static status watch_publications(struct feed *feed, struct error *error) {
     const struct databases *databases = &feed->subscribed;
+    require(databases->count > 0);
     while (feed->watches < databases->count || msec_between(feed->watched_at, time_now()) >= TEND_MS) {
         if (publication_watch(feed->task, &databases->list[feed->watches++ % databases->count], error) != OK)
             return FAILED;

@@ -183,7 +183,7 @@ static status await_stop(struct replay *replay, struct error *error) {
         server_sync(&replay->copy, error) != OK || await_level(replay, error) != OK ||
         fence_end_long_statements(task, error) != OK || users_close(task, error) != OK)
         return FAILED;
-    snprintf(task->report.step, sizeof task->report.step, "waiting for PostgreSQL %u to stop", task->live.major);
+    STR_SET(task->report.step, "waiting for PostgreSQL %u to stop", task->live.major);
     task_tell(task, TASK_CLOSED);
     while (task->order.stage != STAGE_STOPPED) {
         if (replay->live != NULL && replay_fetch(replay, false, error) != OK) {

@@ -169,7 +169,7 @@ static void report(struct standby_side *standby_side) {
     if (is_ready && task->report.state == TASK_READY && lag >> 20 == task->report.lag_bytes >> 20)
         return;
     task->report.lag_bytes = lag;
-    snprintf(task->report.step, sizeof task->report.step, "%s", is_ready ? "" : "catching up");
+    STR_SET(task->report.step, "%s", is_ready ? "" : "catching up");
     task_tell(task, is_ready ? TASK_READY : TASK_RUNS);
 }
 

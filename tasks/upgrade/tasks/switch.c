@@ -167,7 +167,7 @@ static status run_switch(struct switching *switching, struct error *error) {
     await_stage(task, STAGE_HIDDEN);
     if (complete_side(switching, error) != OK)
         return FAILED;
-    snprintf(task->report.step, sizeof task->report.step, "stopping both versions");
+    STR_SET(task->report.step, "stopping both versions");
     task_tell(task, TASK_CLOSED);
     if (side_finish(task, error) != OK)
         return FAILED;

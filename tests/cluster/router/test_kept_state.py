@@ -209,7 +209,8 @@ def test_the_status_notices_a_migration_and_a_changed_role(cluster):
         return (primary.directory / "ttorch/postgresql/postgresql.log").read_text(encoding="utf-8").count("cached plan must not change")
     primary = cluster.primary()
     known_errors = count_errors()
-    primary.query("CREATE TABLE migrated AS SELECT 7 AS number; CREATE TABLE locked (); CREATE ROLE changed LOGIN; CREATE ROLE barred LOGIN")
+    primary.query("CREATE TABLE migrated AS SELECT 7 AS number; CREATE TABLE locked ()")
+    primary.query("CREATE ROLE changed LOGIN; CREATE ROLE barred LOGIN")
     with Router(cluster, keep_sessions="on") as router, contextlib.ExitStack() as stack:
         sessions = [stack.enter_context(contextlib.closing(Wire(router.port, user=user)))
                     for user in ("postgres", "postgres", "changed", "barred", "tenant")]
