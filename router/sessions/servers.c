@@ -75,13 +75,15 @@ static void list_witness(struct servers *servers, const Routes *routes, const Ro
 
 void servers_apply(struct servers *servers, const Routes *routes) {
     struct server *server, *before = servers->primary;
+    bool is_open =
+        !routes->sealed && routes->primary[0] != '\0'; /* then a server for reads streams from that primary */
     TAILQ_FOREACH(server, &servers->list, link) { server->is_listed = false; }
     servers->primary = NULL;
     for (const RouteServer *route = routes->servers; route < routes->servers + routes->servers_count; route++) {
         server = list_server(servers, route, false);
-        if (!routes->sealed && strcmp(route->name, routes->primary) == 0)
+        if (is_open && strcmp(route->name, routes->primary) == 0)
             servers->primary = server;
-        if (server != NULL && (server == servers->primary || (route->reads && !route->drains)))
+        if (server != NULL && (server == servers->primary || (is_open && route->reads && !route->drains)))
             server->epoch = routes->epoch;
     }
     for (unsigned i = 0; i < routes->sources_count; i++)

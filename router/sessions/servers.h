@@ -20,10 +20,10 @@ struct request {
 struct server {
     TAILQ_ENTRY(server) link;
     RouteServer route;
-    bool is_listed;            /* otherwise it is kept only for its sessions */
-    bool is_witness;           /* a member without PostgreSQL, which only gets knocks */
-    uint32_t epoch;            /* the last one in which it was offered to clients; its data can be of no later one */
-    unsigned writers, readers; /* sessions, also those that connect */
+    bool is_listed;                 /* otherwise it is kept only for its sessions */
+    bool is_witness;                /* a member without PostgreSQL, which only gets knocks */
+    uint32_t epoch;                 /* the last one whose primary is known to have had all of its data */
+    unsigned writers, readers;      /* sessions, also those that connect */
     TAILQ_HEAD(, request) requests; /* the oldest is first */
     uint64_t chosen_turn;
     uint64_t cancelled_at_ms; /* when a connection last ended as soon as a cancel request does */

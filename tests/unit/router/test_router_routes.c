@@ -230,6 +230,20 @@ static unsigned choose(bool reads, bool may_cancel) {
     return server != NULL ? server->route.port : 0;
 }
 
+/* Kept sessions move only to a server that has all data of their epoch. A restore can give the next epoch less. */
+static void test_a_replica_enters_an_epoch_only_with_its_open_primary(void **state) {
+    (void)state;
+    const struct told steps[] = {{.primary = "m1", .epoch = 3, .reads = "2"},
+                                 {.epoch = 4, .reads = "2"},
+                                 {.primary = "m1", .epoch = 4},
+                                 {.primary = "m1", .epoch = 4, .reads = "2"}};
+    for (unsigned i = 0; i < 4; i++) {
+        const Routes routes = make_routes(steps[i]);
+        servers_apply(&servers, &routes);
+        assert_int_equal(TAILQ_NEXT(TAILQ_FIRST(&servers.list), link)->epoch, i < 3 ? 3 : 4);
+    }
+}
+
 static void test_choice_by_routes(void **state) {
     (void)state;
     static const struct {
@@ -361,6 +375,7 @@ int main(void) {
         TEST(test_routes_follow_a_cluster_that_was_restored_from_images),
         TEST(test_routes_never_return_to_a_replaced_cluster),
         TEST(test_routes_return_to_a_cluster_that_an_operator_has_kept),
+        TEST(test_a_replica_enters_an_epoch_only_with_its_open_primary),
         TEST(test_choice_by_routes),
         TEST(test_readers_go_to_the_fewest_and_take_turns),
         TEST(test_readers_avoid_servers_in_trouble),
