@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "tests/unit/descriptors.h"
 #include "tests/unit/port.h"
 
 /* libraft does not free a change of its members that ends with the leader's term. Its stacks have no symbols of their
@@ -444,6 +445,8 @@ void remove_tree(const char *path) {
     assert_int_equal(system(command), 0);
 }
 
+static char open_at_first[DESCRIPTORS_TEXT_MAX];
+
 int set_up(void **state) {
     (void)state;
     signal(SIGPIPE, SIG_IGN);
@@ -458,6 +461,9 @@ int set_up(void **state) {
         snprintf(addresses[i].host, sizeof addresses[i].host, "127.0.0.1");
         addresses[i].port = free_port();
     }
+    uv_loop_init(&loop); /* the first loop also opens a pipe for the whole process */
+    assert_int_equal(uv_loop_close(&loop), 0);
+    descriptors_list(open_at_first);
     uv_loop_init(&loop);
     uv_timer_init(&loop, &waker);
     uv_timer_start(&waker, on_wake, 10, 10);
@@ -472,6 +478,7 @@ int tear_down(void **state) {
     uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&loop), 0); /* nothing was left open */
     remove_tree(base);
+    assert_string_equal(descriptors_list((char[DESCRIPTORS_TEXT_MAX]){0}), open_at_first);
     return 0;
 }
 

@@ -8,10 +8,13 @@
 #include <cmocka.h>
 
 #include <dirent.h>
+#include <glob.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "base/str.h"
 
 /* Fails if this process has the directory open, or anything in it. */
 static inline void assert_nothing_is_open_in(const char *path) {
@@ -28,4 +31,20 @@ static inline void assert_nothing_is_open_in(const char *path) {
     closedir(descriptors);
     if (found)
         fail_msg("%s is still open", target);
+}
+
+#define DESCRIPTORS_TEXT_MAX 4096
+
+/* Lists what this process has open, one a line. libuv keeps /dev/null in reserve from a loop's first stream on. */
+static inline const char *descriptors_list(char ret_text[static DESCRIPTORS_TEXT_MAX]) {
+    glob_t open = {0};
+    ret_text[0] = '\0';
+    (void)glob("/proc/self/fd/*", 0, NULL, &open);
+    for (size_t i = 0; i < open.gl_pathc; i++) {
+        char target[256] = "";
+        if (readlink(open.gl_pathv[i], target, sizeof target - 1) > 0 && strcmp(target, "/dev/null") != 0)
+            str_append(ret_text, DESCRIPTORS_TEXT_MAX, "%s\n", target);
+    }
+    globfree(&open);
+    return ret_text;
 }

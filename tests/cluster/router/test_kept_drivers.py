@@ -5,17 +5,15 @@ TTORCH_ROUNDS=20 gives the full count: so many switchovers, and a quarter as man
 import collections
 import contextlib
 import os
-import pathlib
 import re
-import shutil
 import signal
 import sys
-import tempfile
 import time
 
 import pytest
 
 from cluster import SOURCE, postgres_programs
+from own_programs import copy_programs, replace_as_a_package_does  # noqa: F401
 from routers import Router
 
 sys.path += [str(SOURCE / "tests/bench"), str(SOURCE / "tests/faults")]
@@ -73,27 +71,8 @@ class Pgbench:
         return counts
 
 
-@pytest.fixture
-def programs():
-    """A directory of PostgreSQL's programs in which the test can replace `postgres`. That one finds its files by relative paths."""
-    real = postgres_programs().resolve()
-    prefix = next(parent for parent in real.parents if (parent / "share").is_dir() and (parent / "lib").is_dir())
-    with tempfile.TemporaryDirectory(prefix="tt-programs-") as top:
-        own = pathlib.Path(top)
-        own.chmod(0o755)
-        for step in (*real.relative_to(prefix).parts, "postgres"):
-            own.mkdir(exist_ok=True)
-            for entry in prefix.iterdir():
-                if entry.name != step:
-                    (own / entry.name).symlink_to(entry)
-            own, prefix = own / step, prefix / step
-        shutil.copy(prefix, own)
-        yield own.parent
-
-
 def upgrade_minor_version(cluster, programs):
-    """Replaces the file as a package does."""
-    os.replace(shutil.copy(programs / "postgres", programs / "postgres.new"), programs / "postgres")
+    replace_as_a_package_does(programs / "postgres")
     cluster.primary().ttorch("restart", "--pending", "--yes", timeout=180)
     assert all(os.readlink(f"/proc/{member.postmaster()}/exe") == str(programs / "postgres") for member in cluster.members)
 

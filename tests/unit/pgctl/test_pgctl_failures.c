@@ -7,11 +7,13 @@
 #include "base/platform/swap.h"
 #include "base/str.h"
 #include "pgctl/host/datadir.h"
+#include "tests/unit/descriptors.h"
 #include "tests/unit/failures.h"
 #include "tests/unit/pgctl_world.h"
 
 #define TRIES_MAX 100
 
+static char open_at_first[DESCRIPTORS_TEXT_MAX];
 static Position base;
 static uint32_t epoch, timeline = 1;
 
@@ -80,6 +82,7 @@ static void lead_no_more(void) {
 }
 
 static void a_becomes_a_primary(void) {
+    descriptors_list(open_at_first);
     survive_opening(&a);
     keep_slot_of(&a, &b, 0);
     survive(&a, make, unmake);
@@ -235,6 +238,7 @@ static void the_next_daemon_finds_it(void) {
 static void closed(void) {
     host_close(&a, false);
     host_close(&b, false);
+    assert_string_equal(descriptors_list((char[DESCRIPTORS_TEXT_MAX]){0}), open_at_first);
 }
 
 int main(void) {
