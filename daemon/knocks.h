@@ -1,4 +1,5 @@
-/* Makes the rounds of knocks that the core asks for (orchestrator/quick/silence.h), at the members' peer ports. */
+/* A knock is a new connection to a member's peer port, which shows whether its host still answers. The core asks for a
+ * round of them when the primary is silent (orchestrator/quick/silence.h). */
 #pragma once
 #include <uv.h>
 

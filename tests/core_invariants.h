@@ -1,4 +1,4 @@
-/* What holds after every step of one core, whatever its events were. The simulator and core_world.c check it.
+/* The invariants of one member's core. The simulator and core_world.c check them after each call of core_step.
  *
  * tests/sim/check.c judges a whole cluster by what its hosts really have. These checks see only what the core knows,
  * and call none of its functions, so they also hold in a unit test that invents the other members. */

@@ -247,7 +247,8 @@ static const char *restart(Topology *topology, const struct applying *applying) 
     return NULL;
 }
 
-/* The phase begins again, so that no report on the port counts any more. */
+/* The standbys will be cloned after the switch. The phase begins again, so that earlier reports of a closed port do
+ * not count. */
 static const char *choose_cloning(const struct applying *applying) {
     Upgrade *upgrade = &applying->history->upgrade;
     if (!upgrade->in_place || (upgrade->phase != UPGRADE_CHECKING && upgrade->phase != UPGRADE_FOLLOWING))
