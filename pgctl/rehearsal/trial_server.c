@@ -44,7 +44,7 @@ static void forget(struct trial *trial) {
     for (unsigned i = 0; i < TRIAL_FILES; i++)
         free(trial->lines[i]);
     session_free(trial->session);
-    *trial = (struct trial){.child = trial->child};
+    *trial = (struct trial){.rehearsal = trial->rehearsal, .child = trial->child};
 }
 
 void trial_end(struct trial *trial, const char *fault) {
