@@ -6,7 +6,6 @@
 
 /* A host's turn, and the wait for a healthy cluster after it. A large server needs ten minutes to boot. */
 #define WINDOW_TURN_MAX_MS (15 * 60000u)
-#define WINDOW_CLIENTS_MS  (11 * 60000u) /* longer than ttorchd remembers a direct client */
 
 enum window_work { WORK_NONE, WORK_RESTART, WORK_REBOOT };
 

@@ -324,7 +324,7 @@ static bool begin_turn_in_window(struct core *core, struct actions *actions, Job
     bool is_over = core->wall_ms < core->situation.window.begins_ms || core->wall_ms >= core->situation.window.ends_ms;
     if (member->id == core->topology.primary.member && core->situation.has_direct_clients &&
         !primary_goes_first(core, job))
-        return is_over || core->wall_ms > (job->stepped_ms != 0 ? job->stepped_ms : job->asked_ms) + WINDOW_CLIENTS_MS
+        return is_over || !window_awaits_clients(core, job)
                    ? end_job(core, actions, job, JOB_RESULT_FAILED,
                              "has left out %s, whose direct clients may not follow a switchover", member->name)
                    : core_wait_for(core, "the maintenance window waits, because %s has direct clients", member->name);

@@ -6,8 +6,9 @@
 #include "orchestrator/show.h"
 
 /* So shortly before its end, a window records its job despite an obstacle. That job expires, and starts the alert. */
-#define LAST_MS  10000
-#define FIRST_MS 90000 /* work counts as long after a minute, and ttorchd must then report it */
+#define LAST_MS    10000
+#define CLIENTS_MS (11 * 60000) /* longer than ttorchd remembers a direct client */
+#define FIRST_MS   90000        /* work counts as long after a minute, and ttorchd must then report it */
 
 /* The coordinator has a majority, or it could record nothing. */
 static void show_now(struct core *core, struct view *ret_view) {
@@ -68,6 +69,14 @@ bool window_admits_turn(struct core *core) {
         if (view_observation(&view, member->id) != NULL && core_observation(core, member->id)->backs_up)
             return core_wait_for(core, "the maintenance window waits for the backup on %s", member->name);
     return !awaits_long_work(core) || core_wait_for(core, "the maintenance window waits for a long transaction");
+}
+
+bool window_awaits_clients(struct core *core, const Job *job) {
+    struct coordinator *coordinator = &core->coordinator;
+    if (coordinator->clients_since_ms < job->asked_ms || coordinator->clients_since_ms < job->stepped_ms)
+        coordinator->clients_since_ms = core->wall_ms;
+    coordinator->window_waited_ms = core->wall_ms;
+    return core->wall_ms <= coordinator->clients_since_ms + CLIENTS_MS;
 }
 
 bool window_has_failed_over(const struct core *core, const Job *job) {

@@ -415,7 +415,8 @@ struct coordinator {
     nsec full_since;           /* the disk of the primary is full; 0 = it has room */
     uint32_t full_epoch;       /* it was assigned while all disks were full */
     nsec changing_since;       /* a change of the rule is under way; 0 = none is */
-    uint64_t window_waited_ms; /* when a healthy cluster last waited only for long work; by the wall clock */
+    uint64_t window_waited_ms; /* when a healthy cluster last waited only for long work or clients; by the wall clock */
+    uint64_t clients_since_ms; /* when the window began to wait for the primary's direct clients */
     nsec stuck_since;          /* the newest rule cannot be met, and no other one can begin; 0 = not so */
     nsec not_streaming_since[MEMBERS_MAX]; /* a standby answers, and does not stream; 0 = it does */
     nsec absent_since[MEMBERS_MAX];        /* a member of the rule does not respond; 0 = it does */

@@ -87,6 +87,7 @@ static void only_a_primary_with_direct_clients_is_left(void) {
     window_opens();
     host_returns(2);
     assert_int_equal(turn(), 3);
+    wall_ahead_ms += 10 * 60000; /* a slow reboot takes nothing from the wait for the clients */
     host_returns(3);
     assert_non_null(window_find_job(&core.topology));
     assert_int_not_equal(turn(), 1);
@@ -106,6 +107,7 @@ static void test_the_window_waits_until_a_direct_client_is_forgotten(void **stat
     (void)state;
     only_a_primary_with_direct_clients_is_left();
     wall_ahead_ms += 10 * 60000;
+    let_decide();
     struct situation changed = core.situation;
     changed.has_direct_clients = false;
     situation_becomes(&changed);
