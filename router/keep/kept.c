@@ -330,7 +330,8 @@ static enum step take_answers(struct session *session) {
 static bool should_ask(const struct session *session) {
     const struct kept *kept = session->kept;
     return kept->urge > kept->asked_for && kept->track.obstacle == OBSTACLE_NONE && !kept->server_has_ended &&
-           (!kept->is_awaited || session->all->kept_common->asked < ASKED_AT_ONCE(session->all->admitted));
+           (!kept->is_awaited || session->all->holds_kept ||
+            session->all->kept_common->asked < ASKED_AT_ONCE(session->all->admitted));
 }
 
 /* An examination for the status never delays a request for long, so it waits for a moment without one. A session that

@@ -104,15 +104,19 @@ static void ask_settings(const struct track *track, struct buffer *out) {
 }
 
 /* After an error, the server skips everything up to the Sync, so the statement is closed again. */
+static void end_questions(struct answer *answer, struct buffer *out) {
+    add_sync(answer, out);
+    add_close(out);
+    add_sync(answer, out);
+}
+
 void state_ask(const struct state *state, const struct track *track, bool reads, struct answer *answer,
                struct buffer *out) {
     answer_clear(answer);
     ask_settings(track, out);
     add_question(out, STATE_FINDINGS_SQL, buffer_text(&state->mark));
     add_question(out, STATE_POSITION_SQL, reads ? "t" : "f");
-    add_sync(answer, out);
-    add_close(out);
-    add_sync(answer, out);
+    end_questions(answer, out);
 }
 
 /* Describe makes the server check a statement against the present tables, as its next execution would. */
@@ -151,7 +155,7 @@ void state_ask_prospects(const struct state *state, struct answer *answer, struc
     add_question(out, STATE_EXAMINE_SQL, "1ms");
     if (state->outdated != sum_up_statements(state))
         (void)describe_statements(state, out);
-    add_sync(answer, out);
+    end_questions(answer, out);
 }
 
 static void restore_settings(const struct state *state, struct buffer *out) {

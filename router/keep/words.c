@@ -145,9 +145,9 @@ static bool begins_insert(const char *text, const char *word) {
     return is_word(word, "insert") && (before == word || strchr(";/ \t\r\n", *before) != NULL);
 }
 
-/* For a word after the first quote, which can be inside a constant such as '[now,)'. A call of now() is no moment. */
-static bool is_moment(const char *word, const char *end) {
-    return (*end != '(' || word[-1] == '\'' || word[-1] == '$') &&
+/* Such a word can stand anywhere in a constant, as in '[now,)'. A comment can upset the count of quotes. */
+static bool is_moment(const char *text, const char *word, unsigned quotes) {
+    return (quotes % 2 == 1 || (word > text && strchr("'$[{", word[-1]) != NULL)) &&
            (is_word(word, "now") || is_word(word, "today") || is_word(word, "tomorrow") || is_word(word, "yesterday"));
 }
 
@@ -162,18 +162,20 @@ static bool is_table(const char *at, const char *set) {
 struct words words_scan(const char *text, struct buffer *names) {
     struct words words = {0};
     bool has_incomplete_name = false, inserts = false;
+    unsigned quotes = 0;
     const char *first = skip_blanks(text);
     const char *update = NULL; /* the place after the last such word */
     for (const char *at = text; *at != '\0';) {
         const char *word = at;
         if (!is_letter(*at)) {
             inserts &= *at != ';';
+            quotes += *at == '\'';
             words.has_constant |= *at == '\'' || (*at == '$' && !isdigit((unsigned char)at[1]));
             at += at[0] == '\\' && at[1] != '\0' && strchr("nrt", at[1]) != NULL ? 2 : 1;
             continue;
         }
         at = skip_letters(at, "");
-        words.has_moment |= words.has_constant && is_moment(word, at);
+        words.has_moment |= is_moment(text, word, quotes);
         words.fetches |= (word == first || *first == ';' || first - text >= BLANKS_MAX) && is_word(word, "fetch");
         if (strchr("sSrReEpPnNdDlLiIuUcC", *word) == NULL)
             continue;

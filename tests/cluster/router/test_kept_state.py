@@ -48,6 +48,7 @@ def moves(session):
 
 
 KEPT = {
+    "alias today": (query("PREPARE p AS SELECT 'x' AS today"), "EXECUTE p", "x"),
     "setting": (query("SET work_mem = '77MB'"), "SHOW work_mem", "77MB"),
     "search path": (query("SET search_path = other, \"a b\""), "SHOW search_path", 'other, "a b"'),
     "time zone": (query("SET TIME ZONE 'Asia/Tokyo'"), "SELECT timestamptz '2020-01-01 00:00Z'", "2020-01-01 09:00:00+09"),
@@ -233,6 +234,17 @@ def test_the_status_notices_a_migration_and_a_changed_role(cluster):
             wait_for("1 session would move", "2 with a prepared statement", "2 whose role or database has changed")
         wait_for("2 sessions would move", "1 with a prepared statement")
     assert count_errors() == known_errors + 1, "each look has logged the same error"
+
+
+def test_a_failed_look_leaves_no_statement_behind(cluster):
+    right = "EXECUTE ON FUNCTION pg_stat_get_activity"
+    cluster.primary().query(f"REVOKE {right} FROM PUBLIC")
+    try:
+        with Router(cluster, keep_sessions="on") as router, contextlib.closing(Wire(router.port, user="tenant")) as session:
+            router.wait(lambda: "query has failed" in router.ttorch("status"), "the status says so")
+            assert session.value("SELECT count(*) FROM pg_prepared_statements WHERE name = 'ttorch-router'") == "0"
+    finally:
+        cluster.primary().query(f"GRANT {right} TO PUBLIC")
 
 
 def test_a_default_of_a_library_ends_no_session(cluster, router):
