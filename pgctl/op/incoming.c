@@ -1,10 +1,12 @@
 #include "pgctl/op/incoming.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/directory.h"
+#include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
 #include "net/sql.h"
@@ -95,13 +97,28 @@ void incoming_begin(struct pgctl *pgctl) {
         pgctl_notice(pgctl, "the new copy receives no WAL during its replay: %s", error.text);
 }
 
+/* Whether the copy's file has other WAL than the received one. Zeros only show that it is incomplete. */
+static bool contradicts(const char *own_path, const char *received_path) {
+    auto_close int own = open(own_path, O_RDONLY | O_CLOEXEC), received = open(received_path, O_RDONLY | O_CLOEXEC);
+    char ours[65536], theirs[sizeof ours];
+    for (ssize_t length;
+         (length = read(own, ours, sizeof ours)) > 0 && read(received, theirs, (size_t)length) == length;)
+        for (ssize_t i = 0; i < length; i++)
+            if (ours[i] != 0 && ours[i] != theirs[i])
+                return true;
+    return false;
+}
+
+/* The archive can give a copy the segment of a rival primary, which the server may have replayed by now. That file
+ * stays, so that the comparison with the primary's WAL finds it. */
 void incoming_take(struct pgctl *pgctl) {
     struct incoming *incoming = &pgctl->op.incoming;
     char directory[PATH_MAX], name[SEGMENT_NAME_MAX];
     for (; incoming->next != 0; incoming->next += incoming->files.segment_size) {
         wal_name_segment(incoming->files.timeline, incoming->next, incoming->files.segment_size, name);
-        if (rename(STR_FORMAT("%s/%s", find_directory(pgctl, directory), name),
-                   STR_FORMAT("%s/pg_wal/%s", pgctl->config->postgresql.data_directory, name)) != 0)
+        const char *own = STR_FORMAT("%s/pg_wal/%s", pgctl->config->postgresql.data_directory, name);
+        const char *received = STR_FORMAT("%s/%s", find_directory(pgctl, directory), name);
+        if (!contradicts(own, received) && rename(received, own) != 0)
             return;
     }
 }

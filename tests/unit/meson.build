@@ -165,6 +165,7 @@ unit_tests = {
   'pgctl/test_delay': [pgctl_dep],
   'pgctl/test_pgconf': [pgctl_world_dep],
   'pgctl/test_needs': [pgctl_script_dep],
+  'pgctl/test_incoming': [pgctl_world_dep],
   'pgctl/test_readable': [pgctl_world_dep],
   'pgctl/test_operations': [pgctl_world_dep],
   'pgctl/test_pgctl_failures': [pgctl_failures_dep],
