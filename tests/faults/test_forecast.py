@@ -6,6 +6,7 @@ import pytest
 from test_pressure import fresh  # noqa: F401
 
 pytestmark = pytest.mark.limit(400)
+LEASE_MS = 2000
 
 
 @pytest.mark.parametrize(("delay_ms", "tables"), [(0, 0), (60, 0), (3, 600), (15, 200)])
@@ -23,9 +24,10 @@ def test_the_forecast_includes_the_promotion(fresh, delay_ms, tables):  # noqa: 
     def read_forecast():
         return (primary.status()["takeover"] or {}).get("time_ms") or 0
 
-    before = read_forecast()
+    # An estimate that began before the disk became slow also raises the forecast, but not by a delay for each file.
+    least = max(read_forecast() + 500, LEASE_MS + 2 * tables * delay_ms)
     if delay_ms:
-        hosts.wait(lambda: read_forecast() > before + 500, 60, "the standby has timed its disk")
+        hosts.wait(lambda: read_forecast() > least, 60, "the standby has timed its disk")
     forecast, began = read_forecast() / 1000, time.monotonic()
     primary.power_cut()
     hosts.wait_new_primary(primary, 120)

@@ -265,7 +265,12 @@ def test_a_truncated_file_of_a_standby_fails_the_restore_test(make_cluster):
     for table in "fresh", "holed", "shrunk":
         primary.query(f"CREATE TABLE {table} (number int PRIMARY KEY) WITH (autovacuum_enabled = off); "
                       f"INSERT INTO {table} SELECT generate_series(1, 1000)")
-    primary.query("VACUUM (FREEZE) holed, shrunk")
+
+    def are_all_visible():
+        """Until the standby's feedback has passed the new rows, VACUUM marks no page in the map."""
+        primary.query("VACUUM (FREEZE) stock, holed, shrunk")
+        return primary.query("SELECT bool_and(relallvisible = relpages) FROM pg_class WHERE relname IN ('stock', 'holed', 'shrunk')")
+    cluster.wait(are_all_visible, 60, "the maps are complete")
     primary.query("DELETE FROM shrunk WHERE number > 300")
     primary.query("VACUUM shrunk")  # a file that PostgreSQL itself has truncated is intact
     # The planner would fail at these expressions without the users' search_path.

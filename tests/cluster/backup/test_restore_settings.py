@@ -115,6 +115,15 @@ def test_a_copy_has_the_libraries_of_the_cluster(origin):
             copy.cursor().execute("SELECT FROM pg_stat_statements")  # it fails unless the library is preloaded
 
 
+@pytest.mark.limit(200)
+def test_a_hypertable_is_refused_wherever_its_chunks_are(origin):
+    member = origin.members[0]
+    for name in "readings", "own_chunk":
+        done, tables = restore_tables(member, ["--latest"], name)
+        assert done.returncode == 1 and "hypertable" in done.stderr and "--serve" in done.stderr and tables is None, done
+    assert restore_tables(member, ["--latest"], "ancestor")[1] == ["public.ancestor", "public.heir"]
+
+
 def go_astray(member):
     """Makes a backup with other settings, and with data that no host can serve. Returns the last transaction before."""
     xid = member.query("SELECT pg_current_xact_id()")
@@ -253,12 +262,3 @@ def test_a_living_cluster_keeps_its_disks_and_settings(disk, make_cluster):
     assert pathlib.Path(re.search(r"not in force. They are in (.*)\.", said)[1]).read_text(encoding="utf-8") == "all durability strict\n"
     assert member.query("SELECT setting FROM pg_file_settings WHERE name = 'work_mem' AND applied") == "77MB"
     assert member.query("SELECT auth_method FROM pg_hba_file_rules WHERE 'blocked' = ANY (user_name)") == "reject"
-
-
-@pytest.mark.limit(200)
-def test_a_hypertable_is_refused_wherever_its_chunks_are(origin):
-    member = origin.members[0]
-    for name in "readings", "own_chunk":
-        done, tables = restore_tables(member, ["--latest"], name)
-        assert done.returncode == 1 and "hypertable" in done.stderr and "--serve" in done.stderr and tables is None, done
-    assert restore_tables(member, ["--latest"], "ancestor")[1] == ["public.ancestor", "public.heir"]

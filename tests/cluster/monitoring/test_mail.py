@@ -189,7 +189,7 @@ def test_a_warning_that_turns_critical_pages_again(solo):
     assert [message["Subject"].split("] ")[0] for message in messages] == ["[test, warning", "[test, critical", "[test, solved"]
     assert len({message["Message-ID"] for message in messages}) == 3
     for message in messages:
-        assert "Größe" in message["Subject"] and message["Subject"].removesuffix("...") in message.get_content()
+        assert "Größe" in message["Subject"] and message["Subject"].rstrip(".") in message.get_content()
         assert message["Date"].datetime and not [header for header in message.values() if header.defects]
     lines = [line for each in box.envelopes for line in each.content.decode("ascii").split("\r\n")]
     assert not [line for line in lines if "\n" in line or ("=" in line and len(line) > 76)]

@@ -73,7 +73,7 @@ def strict(cluster):
 def test_a_standby_that_commits_need_streams_until_it_has_written_its_pages(cluster):
     primary, standby = slow_next_restartpoint(cluster, 30)
     logged, began, streamed = len(standby.log()), time.monotonic(), []
-    receiver = primary.query("SELECT pid FROM pg_stat_replication")
+    receiver = primary.query("SELECT pid FROM pg_stat_replication WHERE state = 'streaming'")  # a rehearsal has a sender too
 
     def has_stopped():
         if primary.query("SELECT count(*) FROM pg_stat_replication WHERE pid = %s", receiver):
