@@ -1,4 +1,5 @@
 """An upgrade gives up its copy's slots, and then its copy, before the live server finds the disk full."""
+import shutil
 import subprocess
 
 import pytest
@@ -36,13 +37,18 @@ def test_the_copy_keeps_no_wal_for_an_absent_standby(make_following):
     primary, (standby,) = cluster.primary(), cluster.standbys()
     standby.kill_everything()
 
-    def writes_until_slot_is_dropped():
+    # ttorch drops a slot from 160 MB on. With more writes, PostgreSQL's own limit of about 200 MB could come first.
+    for _ in range(14):
         write(primary)
         cluster.wait(lambda: cluster.task_of(primary)["state"] == "ready" and cluster.task_of(primary)["lag_bytes"] < MB, 30,
                      "the copy has caught up")
+
+    def has_dropped_slot():
+        if shutil.disk_usage(primary.directory).free > 124 * MB:
+            fill(primary, 120)
         return "gave up the WAL" in (cluster.task_of(primary)["step"] or "")
 
-    cluster.wait(writes_until_slot_is_dropped, 200, "the copy drops its slot")
+    cluster.wait(has_dropped_slot, 60, "the copy drops its slot")
     assert "gave up the WAL" in primary.ttorch("upgrade", "status", check=False).stdout
     assert not list((primary.side / "data/pg_replslot").iterdir())
     assert measure_wal(primary.side / "data") <= 192 * MB
