@@ -1,4 +1,4 @@
-/* Repeats at once the checks that otherwise come every few seconds or minutes, because a command waits for them. */
+/* A checkup repeats at once the checks that otherwise come every few seconds or minutes. A command waits for it. */
 #pragma once
 #include <stdbool.h>
 #include <uv.h>

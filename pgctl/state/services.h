@@ -30,12 +30,12 @@ bool pgctl_is_busy(const struct pgctl *pgctl); /* with an operation */
 /* True during an operation, and shortly after each step of a change of primary. Clients may be waiting then, so the
  * probe postpones its routine queries. */
 bool pgctl_is_in_a_hurry(const struct pgctl *pgctl);
-/* Tells the caller of pgctl the facts as they are known. */
+/* Passes the current facts to the daemon. */
 void pgctl_tell_facts(struct pgctl *pgctl);
 /* Something has changed on which a failover depends: it is tried soon. */
 void pgctl_rehearse_soon(struct pgctl *pgctl);
 /* Has the probe look at the server now, and often for a while. */
 void pgctl_look_soon(struct pgctl *pgctl);
 
-/* The primary whose WAL this standby gets through a relay; NULL if primary_conninfo names the primary, or nobody. */
+/* Returns the primary if this standby gets its WAL through a relay; NULL if it streams directly, or not at all. */
 const struct upstream *relayed_primary(const struct pgctl *pgctl);

@@ -326,7 +326,7 @@ static enum step take_answers(struct session *session) {
     return step;
 }
 
-/* A question costs the server milliseconds. While it answers those of some sessions, the others are still served. */
+/* The query for a session's state takes milliseconds. Sessions ask in turns, so that the others are still served. */
 static bool should_ask(const struct session *session) {
     const struct kept *kept = session->kept;
     return kept->urge > kept->asked_for && kept->track.obstacle == OBSTACLE_NONE && !kept->server_has_ended &&
