@@ -247,7 +247,7 @@ static void test_standbys_restart_again_after_the_primary_has_lowered_a_limit(vo
     says[1].started_ms = 1;
     member_is_heard(1);
     Job *job = &replicated.topology.jobs[replicated.topology.jobs_count++];
-    *job = (Job){.kind = JOB_RESTART, .pending = true, .number = 90, .done = {1 << member_place(2)}};
+    *job = (Job){.kind = JOB_RESTART, .pending = true, .number = 90, .done = {(pb_byte_t)(1 << member_place(2))}};
     replicated.topology.index++;
     snapshot_comes();
     time_passes(100);

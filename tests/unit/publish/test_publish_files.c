@@ -624,9 +624,7 @@ static void test_files_cannot_be_opened_in_a_reload(void **state) {
 /* Whatever system its editor is for. */
 static void test_template_line_ends(void **state) {
     struct world *w = *state;
-    static const char *const forms[] = {"a\nb\n", "a\r\nb\r\n", "a\rb\r",
-                                        "\xEF\xBB\xBF"
-                                        "a\r\nb\r\n"};
+    static const char *const forms[] = {"a\nb\n", "a\r\nb\r\n", "a\rb\r", "\357\273\277a\r\nb\r\n"};
     char path[128];
     path_in(w, "template", path);
     for (unsigned i = 0; i < sizeof forms / sizeof *forms; i++) {
