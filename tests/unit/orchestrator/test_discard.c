@@ -91,6 +91,41 @@ static void test_nothing_is_replaced_in_a_sealed_epoch(void **state) {
     assert_int_equal(operation(), OP_START);
 }
 
+/* The next primary can have commits that this member has confirmed since, and that the copy lacks. */
+static void test_the_copy_of_an_earlier_primary_does_not_replace_the_last_standby(void **state) {
+    (void)state;
+    m2_is_being_cloned();
+    Topology *topology = &replicated.topology;
+    topology->epochs[topology->epochs_count++] =
+        (Epoch){.epoch = ++topology->epoch, .primary = {1, 1}, .timeline = 5, .base = {4, 6000}};
+    topology->rules[0].epoch = topology->epoch;
+    snapshot_comes();
+    primary_is_heard();
+    assert_int_equal(operation(), OP_CLONE);
+    operation_is_done();
+    assert_int_equal(operation(), OP_CLONE);
+    assert_int_equal(operation_begun()->epoch, 4);
+    operation_is_done();
+    assert_int_equal(operation(), OP_REPLACE);
+}
+
+/* m1 has reported that its WAL ends where the next epoch began, but m2 has more. So m1 went back in time. */
+static void test_wal_that_its_writer_has_forgotten_is_not_rewound(void **state) {
+    (void)state;
+    for (int is_forgotten = 0; is_forgotten <= 1; is_forgotten++) {
+        member_starts(2);
+        epoch_is_sealed();
+        epoch_is_assigned(3);
+        replicated.topology.epochs[replicated.topology.epochs_count - 1].whole_base = is_forgotten;
+        replicated.topology.open = true;
+        snapshot_comes();
+        says[3] = (Observation){.server = SERVER_PRIMARY, .running_epoch = 4};
+        member_is_heard(3);
+        standby_detaches((Position){4, 7000});
+        assert_int_equal(operation(), is_forgotten ? OP_NONE : OP_STOP);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_rewind_waits_until_no_rule_names_the_member),
@@ -100,6 +135,8 @@ int main(void) {
         cmocka_unit_test(test_a_finished_clone_waits_while_another_standby_can_take_over_the_rule),
         cmocka_unit_test(test_a_seal_ends_a_clone_whose_old_data_a_rule_names),
         cmocka_unit_test(test_nothing_is_replaced_in_a_sealed_epoch),
+        cmocka_unit_test(test_the_copy_of_an_earlier_primary_does_not_replace_the_last_standby),
+        cmocka_unit_test(test_wal_that_its_writer_has_forgotten_is_not_rewound),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
  * have the other rules. */
 #include <string.h>
 
+#include "orchestrator/gate.h"
 #include "tests/unit/core_world.h"
 
 #define OBSERVER 5
@@ -121,6 +122,92 @@ static void test_a_standby_that_writes_by_hand_does_not_stop_the_primary(void **
     assert_int_not_equal(operation(), OP_KILL);
 }
 
+/* Its rule is not covered, and every other member has answered. It may be an older copy of itself. */
+static void test_max_loss_does_not_choose_a_doubted_last_primary(void **state) {
+    (void)state;
+    witness_coordinates();
+    replicated.topology.protocol = PROTOCOL_OF_GRANTS;
+    replicated.topology.settings =
+        (Settings){.lease_ms = 2000, .durability = DURABILITY_ASYNC, .max_loss_bytes = 1 << 20};
+    replicated.topology.rules[0].needed = replicated.topology.rules[0].standbys_count = 0;
+    snapshot_comes();
+    primary_is_heard();
+    epoch_is_sealed();
+    for (uint32_t id = 1; id <= 3; id++)
+        member_answers(id, (Position){4, 6000});
+    assert_int_equal(gate_judge(&core, (struct bid){.member = 1}).verdict, GATE_PASSES);
+    says[1].doubted = true;
+    says[1].doubted_seal = says[1].prepared_seal;
+    says[1].fork = (Position){4, 6000};
+    says[1].data_id = replicated.topology.members[0].data_id = replicated.topology.members[0].held_data_id = 2;
+    snapshot_comes();
+    member_is_heard(1);
+    assert_int_equal(gate_judge(&core, (struct bid){.member = 1, .heir = 1}).verdict, GATE_PRIMARY_UNPROVEN);
+}
+
+/* A data directory that ttorch has put on a later timeline than the Raft log knows shows that the log was reverted. */
+static void test_data_of_an_unknown_epoch_is_doubted(void **state) {
+    (void)state;
+    for (uint32_t timeline = 4; timeline <= 5; timeline++) {
+        member_starts(2);
+        replicated.topology.members[1].ticket = facts.ticket = 9;
+        snapshot_comes();
+        facts.given_timeline = timeline;
+        server_is_down();
+        assert_int_equal(operation(), OP_LABEL);
+        assert_int_equal(operation_begun()->doubts, timeline == 5);
+    }
+}
+
+static void test_a_primary_stops_when_a_copy_of_its_data_has_started(void **state) {
+    (void)state;
+    member_starts(1);
+    primary_serves();
+    assert_int_not_equal(operation(), OP_KILL);
+    replicated.topology.members[0].ticket = 99;
+    snapshot_comes();
+    pgctl_looks();
+    assert_int_equal(operation(), OP_KILL);
+}
+
+static void test_a_foreign_primary_is_left_running(void **state) {
+    (void)state;
+    member_starts(2);
+    facts.taken_over = true;
+    facts.data_id = 0;
+    facts.server = SERVER_PRIMARY;
+    pgctl_looks();
+    time_passes(20000);
+    assert_int_equal(operation(), OP_NONE);
+    facts.server = SERVER_HUNG;
+    time_passes(60000);
+    assert_int_equal(operation(), OP_NONE);
+}
+
+static void test_no_first_primary_after_a_member_has_shown_later_commands(void **state) {
+    (void)state;
+    witness_coordinates();
+    Topology *topology = &replicated.topology;
+    topology->epoch = topology->generation = topology->timeline_offset = 0;
+    topology->primary = (DataId){0};
+    topology->open = false;
+    topology->rules_count = topology->epochs_count = 0;
+    for (unsigned i = 0; i < topology->members_count; i++)
+        topology->members[i].data_id = topology->members[i].held_data_id = 0;
+    snapshot_comes();
+    m1_shows(LATER_AHEAD);
+    for (uint32_t id = 1; id <= 3; id++) {
+        says[id] = (Observation){.data = DATA_EMPTY};
+        member_is_heard(id);
+    }
+    proposals_are_lost();
+    time_passes(1000);
+    assert_null(proposed(Command_new_data_id_tag));
+    m1_shows(LATER_NONE);
+    time_passes(1000);
+    assert_non_null(proposed(Command_new_data_id_tag));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_wal_that_the_last_primary_lacks),
@@ -128,6 +215,11 @@ int main(void) {
         cmocka_unit_test(test_a_resumed_primary_stops_and_disowns_its_data),
         cmocka_unit_test(test_a_restoring_standby_cannot_return_the_lease_of_the_primary),
         cmocka_unit_test(test_a_standby_that_writes_by_hand_does_not_stop_the_primary),
+        cmocka_unit_test(test_max_loss_does_not_choose_a_doubted_last_primary),
+        cmocka_unit_test(test_data_of_an_unknown_epoch_is_doubted),
+        cmocka_unit_test(test_a_primary_stops_when_a_copy_of_its_data_has_started),
+        cmocka_unit_test(test_a_foreign_primary_is_left_running),
+        cmocka_unit_test(test_no_first_primary_after_a_member_has_shown_later_commands),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

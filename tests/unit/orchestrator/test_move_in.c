@@ -126,6 +126,42 @@ static void test_a_late_assignment_is_void_after_the_request_has_changed(void **
     assert_int_equal(command_is_applied(&late), VOID_COMMAND);
 }
 
+static void expect_refusal(const char *words) {
+    proposals_are_applied();
+    assert_int_equal(core.topology.epoch, 0);
+    assert_int_equal(core.history.source.step, SOURCE_FOLLOWED);
+    assert_non_null(strstr(core.history.source.reason, words));
+}
+
+/* It can have the only copy of the source's last commits. */
+static void test_no_takeover_without_a_silent_member(void **state) {
+    (void)state;
+    members_report();
+    snapshot_comes();
+    member_is_heard(1);
+    member_is_heard(2);
+    time_passes(90000);
+    expect_refusal("m3 does not answer");
+}
+
+static void test_no_takeover_by_a_member_without_a_copy(void **state) {
+    (void)state;
+    members_report();
+    replicated.history.source.to = 3;
+    says[3] = (Observation){.applied_index = 1000, .data = DATA_EMPTY};
+    reports_arrive();
+    expect_refusal("no member of that name has a copy");
+}
+
+static void test_no_takeover_after_a_member_has_shown_later_commands(void **state) {
+    (void)state;
+    members_report();
+    snapshot_comes();
+    m1_shows(LATER_AHEAD);
+    reports_arrive();
+    expect_refusal("m1");
+}
+
 /* ---- a member ---- */
 
 static void test_a_member_checks_the_source_only_after_it_has_detached(void **state) {
@@ -193,6 +229,9 @@ int main(void) {
         cmocka_unit_test(test_the_highest_position_gets_the_first_epoch),
         cmocka_unit_test(test_a_report_for_an_earlier_request_does_not_count),
         cmocka_unit_test(test_a_late_assignment_is_void_after_the_request_has_changed),
+        cmocka_unit_test(test_no_takeover_without_a_silent_member),
+        cmocka_unit_test(test_no_takeover_by_a_member_without_a_copy),
+        cmocka_unit_test(test_no_takeover_after_a_member_has_shown_later_commands),
         cmocka_unit_test(test_a_member_checks_the_source_only_after_it_has_detached),
         cmocka_unit_test(test_a_copy_never_recovers_alone),
         cmocka_unit_test(test_a_copy_that_ran_by_hand_takes_no_part),

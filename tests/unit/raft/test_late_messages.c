@@ -4,6 +4,7 @@
 #include "base/str.h"
 #include "raft/internal.h"
 #include "raft/transport.h"
+#include "raft/wire.h"
 
 #define HELD_MAX    256
 #define MESSAGE_MAX 2048
@@ -137,6 +138,34 @@ static void test_late_entries_of_a_replaced_leader_are_not_applied(void **state)
     assert_nobody_was_blamed();
 }
 
+/* ---- messages on which libraft would abort. A host that was reverted can send them ---- */
+
+static void expect_dropped(unsigned from, unsigned to, const struct raft_message *message, const char *why) {
+    uint8_t bytes[MESSAGE_MAX];
+    const struct raft *raft = &nodes[to].consensus->engine.raft;
+    raft_term term = raft->current_term;
+    assert_in_range(wire_size(message), 1, sizeof bytes);
+    wire_encode(message, bytes);
+    deliver(from, to, bytes, wire_size(message));
+    assert_int_equal(raft->current_term, term);
+    assert_non_null(strstr(nodes[to].notice, why));
+}
+
+static void test_impossible_messages_leave_the_leader_in_place(void **state) {
+    (void)state;
+    heartbeat_ms = 5 * HEARTBEAT_MS;
+    unsigned leader = cluster_start(), other = (leader + 1) % NODES;
+    raft_term term = nodes[leader].consensus->engine.raft.current_term;
+    struct raft_message heartbeat = {.type = RAFT_APPEND_ENTRIES, .append_entries = {.term = term}};
+    struct raft_message vote = {.type = RAFT_REQUEST_VOTE_RESULT,
+                                .request_vote_result = {.term = term + 2, .vote_granted = true}};
+    expect_dropped(other, leader, &heartbeat, "a second leader in the same term");
+    expect_dropped(other, leader, &vote, "a vote in a term without a candidate");
+    assert_int_equal(leader_of(), leader);
+    commit(other, "more");
+    states_equal();
+}
+
 /* ---- any mixture ---- */
 
 static unsigned draw(unsigned choices) {
@@ -177,6 +206,7 @@ static void test_outcomes_stay_true_while_messages_are_late_or_lost(void **state
 int main(void) {
     const struct CMUnitTest tests[] = {consensus_test(test_a_message_of_an_earlier_term_proves_no_contact),
                                        consensus_test(test_late_entries_of_a_replaced_leader_are_not_applied),
+                                       consensus_test(test_impossible_messages_leave_the_leader_in_place),
                                        consensus_test(test_outcomes_stay_true_while_messages_are_late_or_lost)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
