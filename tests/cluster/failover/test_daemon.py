@@ -146,7 +146,7 @@ def test_all_killed_and_started(trio, ledger):
     trio.check_ledger(ledger, killed)
 
 
-@pytest.mark.skipif(BUILD.name in ("build-asan", "build-tsan"), reason="sanitizers cost memory and time")
+@pytest.mark.skipif(BUILD.name in ("build-asan", "build-tsan", "build-coverage"), reason="sanitizers cost memory and time, as counters do")
 def test_idle_cost(make_cluster):
     """An idle ttorchd needs little memory, once it has given back what its start took, and does not spin; `./dev bench
     idle` has the figures. What it takes is the least of three samples: more than that other processes, and work that is

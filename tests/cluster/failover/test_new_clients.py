@@ -86,7 +86,7 @@ def test_a_hung_primary_is_replaced_after_a_restart_of_ttorchd(trio, ledger):
     with pipe.open("w", encoding="utf-8"):
         pipe.unlink()
         old.start()
-        trio.wait_new_epoch(epoch, 30)
+        trio.wait_new_epoch(epoch, 60)  # on a host that lacks processors, ttorch waits ten times probe.timeout, or 30 s
     assert "kill: it has not answered within probe.timeout" in old.log()
     trio.wait_redundant()
     trio.check_ledger(ledger)
