@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import signal
+import subprocess
 import threading
 
 import psycopg
@@ -13,7 +14,7 @@ import psycopg2
 import psycopg2.errors
 import pytest
 
-from cluster import Cluster
+from cluster import SOURCE, Cluster, give
 from routers import Router, ask
 from raw_client import Ended, Wire, query
 
@@ -289,6 +290,23 @@ def test_the_router_verifies_the_server_as_its_clients_would(cluster, router):
             assert ask(former, "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()")
     finally:
         primary.ttorch("config", "unset", "publish.options", "--yes")
+
+
+def test_the_router_rejects_a_certificate_that_has_expired_or_names_another_host(make_cluster):
+    cluster = make_cluster(1, postgresql={"hba": HBA}).bootstrap()
+    primary, files = cluster.primary(), cluster.directory
+    primary.query("CREATE ROLE alice LOGIN PASSWORD 'wönderland'")
+    subprocess.run([SOURCE / "tests/certificates.sh", files], check=True, timeout=60)
+    primary.ttorch("config", "set", f"publish.options=sslmode=verify-full sslrootcert={files}/ca.pem", "--yes")
+    for name, refusal in ("server", None), ("m2", "is valid neither for"), ("expired", "has expired"):
+        give(files / f"{name}.key")
+        primary.query(f"ALTER SYSTEM SET ssl_cert_file = '{files}/{name}.pem'")
+        primary.query(f"ALTER SYSTEM SET ssl_key_file = '{files}/{name}.key'")
+        primary.query("SELECT pg_reload_conf()")
+        cluster.wait(lambda: primary.query("SHOW ssl_key_file") == f"{files}/{name}.key", 20, "the certificate is loaded")
+        with Router(cluster, keep_sessions="on") as router:
+            with pytest.raises(psycopg2.OperationalError, match=refusal) if refusal else contextlib.nullcontext():
+                router.connect(**ALICE).close()
 
 
 def test_no_session_moves_across_a_loss_of_wal(cluster):

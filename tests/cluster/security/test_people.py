@@ -69,10 +69,11 @@ def test_a_token_is_good_everywhere_until_it_is_revoked(make_cluster):
     assert "deploy" not in first.ttorch("token", "list")
 
 
-def ask_as(member, user, group, *words):
+def ask_as(member, user, group, *words, is_primary_group=False):
     """`ttorch` as that user, whose only further group is `group`."""
-    person = pwd.getpwnam(user)
-    words = ["setpriv", f"--reuid={person.pw_uid}", f"--regid={person.pw_gid}", f"--groups={grp.getgrnam(group).gr_gid}",
+    person, number = pwd.getpwnam(user), grp.getgrnam(group).gr_gid
+    groups = (f"--regid={number}", "--clear-groups") if is_primary_group else (f"--regid={person.pw_gid}", f"--groups={number}")
+    words = ["setpriv", f"--reuid={person.pw_uid}", *groups,
              member.cluster.program("ttorch"), "--socket", member.socket, *words]
     return subprocess.run(words, capture_output=True, text=True, timeout=60, check=False)
 
@@ -98,3 +99,17 @@ def test_groups_on_the_socket(make_cluster):
     assert done.returncode == 0, done.stderr
     assert "man asked to switch from" in ask_as(old, "games", "floppy", "history").stdout
     assert "use sudo" in ask_as(old, "man", "operator", "token", "list").stderr
+    assert ask_as(old, "news", "floppy", "status", is_primary_group=True).returncode == 0
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can be somebody else")
+def test_no_group_on_the_socket(make_cluster):
+    """A group that is not set, or does not exist, admits nobody. The group root is the number 0."""
+    cluster = make_cluster(1, socket={"operate_group": "nosuchgroup"}).bootstrap()
+    member = cluster.primary()
+    for directory in cluster.directory, member.directory:
+        directory.chmod(0o755)
+    assert 'group "nosuchgroup" does not exist' in member.log()
+    for is_primary_group in False, True:
+        refused = ask_as(member, "news", "root", "status", is_primary_group=is_primary_group)
+        assert refused.returncode == 1 and "permission denied for news; use sudo, or set socket.read_group" in refused.stderr
