@@ -173,6 +173,7 @@ unit_tests = {
   'pgctl/test_pgctl_failures': [pgctl_failures_dep],
   'pgctl/test_next_operation': [pgctl_script_dep],
   'pgctl/test_removals': [pgctl_script_dep, declare_dependency(link_args: '-Wl,--wrap=wal_end_read,--wrap=room_of')],
+  'pgctl/test_before_writing': [pgctl_script_dep],
   'pgctl/test_old_files': [pgctl_script_dep],
   'orchestrator/test_slot_gaps': [core_world_dep],
   'pgctl/test_slot_copies': [pgctl_script_dep],

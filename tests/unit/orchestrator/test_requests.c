@@ -75,6 +75,11 @@ static void m3_begins(void) {
     member_is_heard(3);
 }
 
+static void cluster_is_paused(void) {
+    replicated.topology.pause = (Pause){.number = 9, .duration_s = 600};
+    snapshot_comes();
+}
+
 static void test_members(void **state) {
     static const struct row rows[] = {
         {"a member", 2, NULL, ADD(.priority = 100), 0, "anna added m4, with data"},
@@ -86,6 +91,8 @@ static void test_members(void **state) {
         {"who makes the first data", 2, m3_begins, REMOVE("m3"), 409,
          "m3 prepares the first data directory of the cluster; run \"ttorch status --wait\" first"},
         {"who was to make it", 2, there_is_no_primary_yet, REMOVE("m3"), 0, "anna removes m3"},
+        {"during a pause", 2, cluster_is_paused, REMOVE("m3"), 409,
+         "the cluster is paused; run \"ttorch resume\" first"},
         {"nobody goes", 2, NULL, REMOVE("m7"), 404, "member \"m7\" does not exist"},
         {"nobody changes", 2, NULL, SET(.member = {.name = "m7"}), 404, "member \"m7\" does not exist"},
         {"another priority", 2, NULL, SET(.has_priority = true, .member = {.name = "m3", .priority = 7}), 0,
@@ -182,6 +189,12 @@ static void the_only_standby_is_full(void) {
     member_is_heard(3);
 }
 
+static void m3_lacks_unarchived_wal(void) {
+    all_stream();
+    says[3].lacks_unarchived = true;
+    member_is_heard(3);
+}
+
 #define SWITCHOVER(who)                                          \
     {                                                            \
         .request = {.kind = REQUEST_KIND_SWITCHOVER, .to = who } \
@@ -193,6 +206,8 @@ static void test_switchover(void **state) {
         {"to the preferred one", 2, m3_is_preferred, SWITCHOVER(""), 0, "anna asked to switch from m1 to m3"},
         {"to the one that streams", 2, only_m3_streams, SWITCHOVER(""), 0, "anna asked to switch from m1 to m3"},
         {"to a named one", 2, all_stream, SWITCHOVER("m3"), 0, "anna asked to switch from m1 to m3"},
+        {"with a gap in the archive", 2, m3_lacks_unarchived_wal, SWITCHOVER("m3"), 409,
+         "m3 lacks WAL that is not archived yet, so the archive would get a gap"},
         {"this member does not know", 2, it_has_heard_nobody, SWITCHOVER(""), 409,
          "there is no primary that accepts writes at the moment; see \"ttorch status\""},
         {"during a failover", 2, epoch_is_sealed, SWITCHOVER(""), 409,

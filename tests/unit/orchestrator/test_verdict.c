@@ -61,12 +61,35 @@ static void test_the_wait_begins_after_the_load(void **state) {
     assert_non_null(proposed(Command_set_intent_tag));
 }
 
+/* With `async`, a client has committed on m1 after the coordinator had asked it to hand over to m2. */
+static void test_the_primary_calls_off_a_handover_that_would_lose_a_commit(void **state) {
+    (void)state;
+    for (int lacks_commit = 0; lacks_commit <= 1; lacks_commit++) {
+        member_starts(1);
+        replicated.topology.settings.durability = DURABILITY_ASYNC;
+        snapshot_comes();
+        facts.committed_lsn = 8000;
+        primary_serves();
+        says[2] = (Observation){.data = DATA_COMPLETE, .data_id = 1, .server = SERVER_STANDBY};
+        says[2].receive_lsn = lacks_commit ? 7000 : 8000;
+        member_is_heard(2);
+        proposals_are_lost();
+        replicated.topology.intent = (Intent){
+            .kind = INTENT_SWITCHOVER, .number = 50, .epoch = 3, .from = 1, .to = 2, .failure = LOGIN_UNANSWERED};
+        snapshot_comes();
+        time_passes(100);
+        assert_int_equal(operation() == OP_STOP, !lacks_commit);
+        assert_int_equal(proposed(Command_end_intent_tag) != NULL, lacks_commit);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_it_hands_over_while_its_own_login_works, busy_primary_is_blocked),
         cmocka_unit_test_setup(test_a_new_login_does_not_begin_the_wait_again, busy_primary_is_blocked),
         cmocka_unit_test_setup(test_it_stays_if_its_own_login_hangs_too, busy_primary_is_blocked),
         cmocka_unit_test_setup(test_the_wait_begins_after_the_load, busy_primary_is_blocked),
+        cmocka_unit_test(test_the_primary_calls_off_a_handover_that_would_lose_a_commit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

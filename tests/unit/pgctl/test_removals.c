@@ -1,4 +1,4 @@
-/* pgctl removes old data only if that loses no commit: before a clone, after an upgrade, and on a full disk. */
+/* pgctl removes old data only if that loses no commit: in a clone, a rewind or an upgrade, and on a full disk. */
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -7,6 +7,7 @@
 #include "pgctl/host/custody.h"
 #include "pgctl/host/room.h"
 #include "pgctl/host/side_files.h"
+#include "postgres/files/control.h"
 #include "postgres/files/wal_end.h"
 #include "tests/unit/pgctl_script.h"
 
@@ -148,6 +149,48 @@ static void test_data_stays_if_no_copy_could_follow(void **state) {
     expect_data_to_stay(OUTCOME_FAILED, "could not list the tablespaces");
 }
 
+/* ---- a rewind, which removes every file in a tablespace that the primary lacks ---- */
+
+static void link_tablespace(const char *location) {
+    assert_int_equal(system(STR_FORMAT("mkdir -p %s/PG_15_1 && ln -s %s %s/pg_tblspc/1", location, location, data)), 0);
+    write_control(CONTROL_SHUT_DOWN_IN_RECOVERY);
+    pgctl_look_at_data(pgctl);
+}
+
+static void rewind_begins(void) {
+    operate((struct operation){.kind = OP_REWIND, .upstream = {.name = "b", .host = "127.0.0.1", .port = 1}});
+}
+
+static void expect_no_rewind(const char *words) {
+    until(results_count > 0 || is_run("pg_"));
+    assert_false(is_run("pg_"));
+    expect_data_to_stay(OUTCOME_REFUSED, words);
+}
+
+static void test_no_rewind_beside_the_files_of_others(void **state) {
+    (void)state;
+    link_tablespace(STR_FORMAT("%s/space", top));
+    write_file("../space/notes", "");
+    rewind_begins();
+    expect_no_rewind("space/notes");
+}
+
+static void test_no_rewind_of_a_tablespace_inside_the_data_directory(void **state) {
+    (void)state;
+    link_tablespace(STR_FORMAT("%s/space", data));
+    rewind_begins();
+    expect_no_rewind("inside the data directory");
+}
+
+static void test_no_rewind_after_a_restore_has_moved_the_tablespace(void **state) {
+    (void)state;
+    link_tablespace(STR_FORMAT("%s/space", top));
+    rewind_begins();
+    expect_program("pg_controldata", "");
+    expect_program("psql", "ready, checksums off 1\n");
+    expect_no_rewind("a restore has moved the tablespaces of b");
+}
+
 /* ---- a member that has missed the switch of an upgrade. A task removes its side later ---- */
 
 static void expect_exchange(bool keeps_data) {
@@ -227,6 +270,9 @@ int main(void) {
         removal_test(test_data_that_ran_by_hand_stays),
         removal_test(test_data_that_ran_during_the_check_of_the_source_stays),
         removal_test(test_data_stays_if_no_copy_could_follow),
+        removal_test(test_no_rewind_beside_the_files_of_others),
+        removal_test(test_no_rewind_of_a_tablespace_inside_the_data_directory),
+        removal_test(test_no_rewind_after_a_restore_has_moved_the_tablespace),
         removal_test(test_data_within_the_former_history_becomes_the_side),
         removal_test(test_data_with_more_wal_is_kept),
         removal_test(test_data_of_an_unknown_timeline_is_kept),
