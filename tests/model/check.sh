@@ -50,6 +50,7 @@ expect() {
 }
 holds() { expect holds "$@"; }
 value() { sed -n "s/^#define $1 *\([0-9][0-9]*\) .*/\1/p" "$here/$model.pml"; }
+# This proves nothing unless another search holds with the same or larger bounds.
 without() { # without SAFEGUARD [NAME=VALUE...]
     safeguard=$1
     shift
@@ -72,22 +73,22 @@ without JOINT EPOCHS=3 RESTARTS=0
 without UNIQTL EPOCHS=3 RESTARTS=0
 without PLEDGE
 without TAG EPOCHS=3 RESTARTS=0
-without VOIDSEAL EPOCHS=3 RESTARTS=0 CHANGES=1
 without HIGHEST
 without COPY DISKS=1
 without BASECHK DISKS=1
 without STANDBYRST
-without FOLLOWCHK EPOCHS=3 RESTARTS=0 CHANGES=1 WRITES=3
 without SENDERS CHANGES=1
 without ACKNEW CHANGES=1
 if long; then
-    holds "three members, three epochs, a change of rule, three writes" EPOCHS=3 RESTARTS=0 CHANGES=1 WRITES=3
+    holds "three members, three epochs, a change of rule" EPOCHS=3 RESTARTS=0 CHANGES=1
     holds "three members, three epochs, a daemon's restart" EPOCHS=3
     holds "what was pledged need not be kept where a restarted daemon waits" WITHOUT="$(value ONLY_PLEDGE)"
     holds "a restarted daemon need not wait where what was pledged is kept" WITHOUT="$(value BARRIER)"
 fi
 compile wal -DDATA=2
 holds "two members and a witness, three epochs" EPOCHS=3 CHANGES=1
+holds "two members and a witness, three epochs, three writes" EPOCHS=3 RESTARTS=0 CHANGES=1 WRITES=3
+for safeguard in VOIDSEAL FOLLOWCHK; do without "$safeguard" EPOCHS=3 CHANGES=1; done
 reaches "the third epoch opens and acknowledges with two members" EPOCHS=3 RESTARTS=0
 compile history
 holds "two failovers, an operator runs PostgreSQL once"
@@ -118,6 +119,7 @@ for safeguard in UNPROMISED UNLOWERED LATEGRANT; do without "$safeguard" RESTART
 if long; then
     holds "three voters, drift, a change of the setting, a voter's restart"
     holds "three voters, drift, a restart grant, a voter's restart" SETTINGS=0 GRANTS=1
+    holds "three voters, drift, a lease that can be renewed, a voter's restart" SETTINGS=0 LEASE=4
 fi
 compile members
 holds "a change of votes, a restart of the primary's daemon"

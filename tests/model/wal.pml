@@ -180,8 +180,9 @@ inline assign(c) {
 #define RUNNING (!SEALED && runs[STANDING] == EPOCH)
 #define IN_FORCE (uses[STANDING] == NEWEST && (used[STANDING] == NEWEST || without == SENDERS))
 #define MAY_OPEN (RUNNING && !OPENED(EPOCH) && IN_FORCE && ENOUGH(LENGTH(base[EPOCH]) + 1))
-#define MAY_END_CHANGE \
-    (RUNNING && OPENED(EPOCH) && rules > 1 && IN_FORCE && (without == ACKNEW || ENOUGH(acknowledged[EPOCH])))
+/* The base has what earlier primaries have acknowledged. The code asks for more: all WAL until the setting was in force. */
+#define HAS_ACKNOWLEDGED (ENOUGH(acknowledged[EPOCH]) && ENOUGH(LENGTH(base[EPOCH])))
+#define MAY_END_CHANGE (RUNNING && OPENED(EPOCH) && rules > 1 && IN_FORCE && (without == ACKNEW || HAS_ACKNOWLEDGED))
 bool end_under_way; /* a decided "record {new}" that has not been committed yet: kept only where nothing voids it */
 
 /* One standby joins or leaves. */
