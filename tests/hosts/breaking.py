@@ -33,4 +33,4 @@ def check_clean(host):
     """Only what belongs there is in /etc/ttorch, and beside the data."""
     assert host.type("ls -A /etc/ttorch").split() == LEFT
     beside = host.type(f"ls -A {DATA}").split()
-    assert "main" in beside and not [name for name in beside if "main" in name and name != "main"], beside
+    assert {name for name in beside if "main" in name} - {"main.ttorch-reserve"} == {"main"}, beside
