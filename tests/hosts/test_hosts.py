@@ -226,7 +226,9 @@ def test_full_disk(hosts):
     host = hosts.primary()
     host.type(f"fallocate -l $(df --output=avail -B1 {DISK} | tail -n 1) {DISK}/dump")
     waited(lambda: hosts.primary() not in (None, host), 60, "another primary")
-    waited(lambda: "disk is full" in host.type("ttorch status"), 30, "it says so")
+    # If PostgreSQL has crashed, its start has freed a part of the reserve.
+    waited(lambda: re.search("its disk is (nearly )?full", host.type("ttorch status")), 30, "it says so")
+    assert "disk is full" in host.type("ttorch history")
     host.type(f"rm {DISK}/dump")
 
 

@@ -1,6 +1,7 @@
 """The portable packages of `./dev package`, installed as docs/INSTALL.md says."""
 import concurrent.futures
 import dataclasses
+import re
 import subprocess
 import time
 
@@ -168,7 +169,7 @@ def check_installer(host):
     files = "find /usr/local /opt /etc/ttorch 2>/dev/null | sort; getent passwd ttorch-router || true"
     host.type(f"{UNPACK} && mkdir -m 700 /opt/closed && mkdir -p /opt/taken/bin && echo other >/opt/taken/bin/ttorch")
     before = host.type(files)
-    assert "lacks libcurl.so.4 libpq.so.5" in host.type(INSTALL, fails=True)
+    assert re.search("lacks libcurl.so.4 (libgnutls.so.30 )?libpq.so.5\n", host.type(INSTALL, fails=True))  # Debian 13 lacks GnuTLS, too
     host.type(LIBRARIES)
     for options, said in [("--prefix /usr/", "belongs to the system's packages"), ("--prefix 'my ttorch'", "invalid prefix"),
                           ("--prefix /home/me", "the units hide"), ("--prefix /opt/closed/ttorch", "/opt/closed is not a directory that"),
