@@ -29,6 +29,8 @@
 #include "postgres/db.h"
 #include "postgres/files/names.h"
 
+#define LABEL_IN(directory) STR_FORMAT("%s/ttorch.label", directory)
+
 /* ---- settings ---- */
 
 typedef char *gatherer(const char *path, const char *own_directory, struct error *error);
@@ -106,9 +108,10 @@ static status move_settings(const struct running *running, const char *state_dir
     const char *conf = STR_FORMAT("%s/" PG_CONF, running->data_directory);
     const char *hba = STR_FORMAT("%s/" PG_HBA_CONF, running->data_directory);
     const char *ident = STR_FORMAT("%s/" PG_IDENT_CONF, running->data_directory);
+    if (file_exists(LABEL_IN(running->data_directory)))
+        return OK; /* an earlier try has started ttorchd, which has adopted the server meanwhile */
     /* What an earlier cluster of this host has left would be taken for that of the new one. */
-    if (path_remove(STR_FORMAT("%s/postgresql/ttorch.conf", state_directory), error) == FAILED ||
-        path_remove(STR_FORMAT("%s/ttorch.label", running->data_directory), error) == FAILED)
+    if (path_remove(STR_FORMAT("%s/postgresql/ttorch.conf", state_directory), error) == FAILED)
         return FAILED;
     bool is_there = path_is_same(running->config_file, conf);
     if (lead_to(running->hba_file, hba, error) == FAILED || lead_to(running->ident_file, ident, error) == FAILED ||
@@ -293,8 +296,8 @@ status takeover_pause_patroni(const struct running *running, const struct patron
                : error_set_hint(error, PATRONI_STAYS_PAUSED, "another host has become the primary");
 }
 
-status takeover_prepare(const struct running *running, const char *settings_file, const struct patroni *named,
-                        struct error *error) {
+static status prepare(const struct running *running, const char *settings_file, const struct patroni *named,
+                      struct error *error) {
     auto_free struct config *config = host_load_settings(settings_file, error);
     if (config == NULL)
         return FAILED;
@@ -318,6 +321,14 @@ status takeover_prepare(const struct running *running, const char *settings_file
         printf("ttorch found no running Patroni for this PostgreSQL, and has stopped none. If this host still has one, "
                "keep it paused, then stop and disable it.\n");
     return done ? OK : FAILED;
+}
+
+/* Only the first try removes the label of an earlier cluster. A label that a later try finds is that of the new one. */
+status takeover_prepare(const struct running *running, const char *settings_file, const struct patroni *named,
+                        struct error *error) {
+    if (path_remove(LABEL_IN(running->data_directory), error) == FAILED)
+        return FAILED;
+    return prepare(running, settings_file, named, error);
 }
 
 /* Much can have happened since the first try, such as a failover by Patroni. */
@@ -345,8 +356,7 @@ status takeover_go_on(const char *settings_file, const struct repeat *repeat, st
         return FAILED;
     const char *directory = config->postgresql.data_directory;
     bool was_primary = !repeat->joins && (repeat->adopts || mark_is_set(config, MARK_WAS_PRIMARY));
-    bool is_unfinished = host_is_member(config, repeat->cluster, repeat->member) &&
-                         !file_exists(STR_FORMAT("%s/ttorch.label", directory)) &&
+    bool is_unfinished = host_is_member(config, repeat->cluster, repeat->member) && !file_exists(LABEL_IN(directory)) &&
                          (running_is_up(directory) || patroni_has_managed(directory) || was_primary);
     status result = OK;
     if (repeat->joins && config->members_count == 1 && host_is_member(config, NULL, repeat->member))
@@ -356,5 +366,5 @@ status takeover_go_on(const char *settings_file, const struct repeat *repeat, st
     if (result == FAILED && is_unfinished && error->hint[0] == '\0')
         (void)error_hint(error, "Keep ttorchd stopped. To begin again, remove %s and %s.", settings_file,
                          config->key_file);
-    return result == OK && is_unfinished ? takeover_prepare(&running, settings_file, repeat->named, error) : result;
+    return result == OK && is_unfinished ? prepare(&running, settings_file, repeat->named, error) : result;
 }

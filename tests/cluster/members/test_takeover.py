@@ -102,6 +102,30 @@ def test_a_lone_server(make_cluster):
     assert cluster.primary().query("SELECT count(*) FROM steady") >= sum(steady.written)
 
 
+def test_a_second_try_keeps_what_ttorchd_has_adopted_meanwhile(make_cluster):
+    """The first try was interrupted after it had started ttorchd. The second one finds no label yet, and stops at its first change."""
+    cluster = make_cluster(1)
+    member = cluster["m1"]
+    in_production(member)
+    member.config.unlink()
+    command, trace = init_command(member, "--adopt", member.pgdata), member.directory / "trace"
+    type_in(command)
+    with subprocess.Popen(as_user(["strace", "-o", trace, "--inject=rename:signal=STOP:when=1", *command]), stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as second:
+        try:
+            cluster.wait(lambda: trace.exists() and "stopped by SIGSTOP" in trace.read_text(encoding="utf-8"), 30, "it has stopped")
+            come_up(member)
+            cluster.wait(lambda: cluster.primary() is member, 30, "its epoch is open")
+        finally:
+            processes.send(processes.descendants(second.pid), signal.SIGCONT)
+        said = second.communicate(timeout=60)[0]
+    assert second.returncode == 0, said
+    assert (member.pgdata / "ttorch.label").exists()
+    cluster.join("m2")
+    cluster.wait_redundant(60)
+    assert "somebody had changed" not in member.log()
+
+
 def hand_made_standby(primary, name):
     """By pg_basebackup, as many have one; returns the member that it will be."""
     cluster = primary.cluster
