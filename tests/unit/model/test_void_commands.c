@@ -100,7 +100,7 @@ static void test_the_last_primary_is_not_forgotten(void **state) {
     expect("it was the last primary");
 }
 
-/* The core keeps what it knows of each member in that place. */
+/* The core's arrays have one place for each member, which member_place computes from the id. */
 static void test_a_new_member_never_shares_a_place(void **state) {
     (void)state;
     command.which_body = Command_add_member_tag;

@@ -122,7 +122,7 @@ static void test_a_standby_that_writes_by_hand_does_not_stop_the_primary(void **
     assert_int_not_equal(operation(), OP_KILL);
 }
 
-/* Its rule is not covered, and every other member has answered. It may be an older copy of itself. */
+/* m1 returns with another data directory that ran without ttorch. That directory can lack commits. */
 static void test_max_loss_does_not_choose_a_doubted_last_primary(void **state) {
     (void)state;
     witness_coordinates();

@@ -133,7 +133,7 @@ static void expect_refusal(const char *words) {
     assert_non_null(strstr(core.history.source.reason, words));
 }
 
-/* It can have the only copy of the source's last commits. */
+/* The silent member can have the only copy of the source's last commits. */
 static void test_no_takeover_without_a_silent_member(void **state) {
     (void)state;
     members_report();

@@ -80,7 +80,7 @@ static void expect_data_to_stay(enum operation_outcome outcome, const char *word
     assert_int_equal(pgctl->data.state, DATA_COMPLETE);
 }
 
-/* After a crash during the removal, the rest must not count as a database. */
+/* pgctl marks the directory as broken first, so that nobody starts half a database after a crash. */
 static void expect_removal(void) {
     until(results_count > 0 || is_run(REMOVES_DATA));
     assert_int_equal(results_count, 0);
