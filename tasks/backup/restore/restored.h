@@ -51,7 +51,9 @@ status restored_check_complete(const struct restored *restored, struct error *er
 /* Rolls back the transactions that were prepared, and not committed, at the target. Their locks would block a dump or a
  * check forever. */
 status restored_roll_back_prepared(const struct restored *restored, struct error *error) must_check;
-/* Runs the SQL in each database that admits sessions. */
+/* The names of the databases that admit sessions, as of restored_ask. */
+PGresult *restored_list_databases(const struct restored *restored, struct error *error);
+/* Runs the SQL in each of them. */
 status restored_run_in_all(const struct restored *restored, const char *sql, struct error *error) must_check;
 /* FAILED if a database cannot be used, because it was being dropped at the target. NULL asks about every database. */
 status restored_check_databases(const struct restored *restored, const char *database, struct error *error) must_check;

@@ -88,9 +88,13 @@ status restored_roll_back_prepared(const struct restored *restored, struct error
     return result;
 }
 
+PGresult *restored_list_databases(const struct restored *restored, struct error *error) {
+    return restored_ask(restored, "postgres",
+                        "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2", error);
+}
+
 status restored_run_in_all(const struct restored *restored, const char *sql, struct error *error) {
-    auto_clear PGresult *names = restored_ask(
-        restored, "postgres", "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2", error);
+    auto_clear PGresult *names = restored_list_databases(restored, error);
     status result = names != NULL ? OK : FAILED;
     for (int i = 0; result == OK && i < PQntuples(names); i++) {
         auto_clear PGresult *done = restored_ask(restored, row_text(names, i, ONLY_COLUMN), sql, error);

@@ -34,11 +34,11 @@
 #include "tasks/backup/repository/backup_remote.h"
 #include "tasks/backup/repository/rival.h"
 #include "tasks/backup/repository/versions.h"
+#include "tasks/backup/restore/lost_pages.h"
 #include "tasks/backup/restore/restore_rules.h"
 #include "tasks/backup/restore/restored.h"
 #include "tasks/backup/restore/watcher.h"
 #include "tasks/backup/tasks/backup_members.h"
-#include "tasks/backup/tasks/backup_run.sql.h"
 #include "worker/worker.h"
 
 #define ARCHIVE_TIMEOUT_S     60    /* pgBackRest's default, for an archiver that keeps up */
@@ -490,7 +490,7 @@ static status check_contents(struct restored *restored, struct error *error) {
         restored_run_in_all(restored, "UPDATE pg_event_trigger SET evtenabled = 'D'", error) != OK ||
         restored_run(restored, amcheck, -1, error) != OK)
         return FAILED;
-    if (restored_run_in_all(restored, BACKUP_RUN_CHECK_LENGTHS_SQL, error) != OK)
+    if (lost_pages_check(restored, error) != OK)
         return error_hint(error, "See \"A backup is damaged\" in BACKUP.md. After a repair: ttorch backup now --full");
     return restored_stop(restored, error) == OK ? check_checksums(restored, error) : FAILED;
 }

@@ -258,7 +258,8 @@ def test_the_first_backup_says_what_it_waits_for(make_cluster):
 
 @pytest.mark.limit(300)
 def test_a_truncated_file_of_a_standby_fails_the_restore_test(make_cluster):
-    """`stock` has a visibility map and no index. The other tables have an index, and `fresh` has no map."""
+    """`stock` has a visibility map and no index. The other tables have an index, and `fresh` has no map. `bare` has
+    neither, so only the primary knows of its pages."""
     cluster = make_cluster(2, witness=True)
     primary = enable(cluster, "repo1-retention-full=9")
     standby, = cluster.standbys()
@@ -266,13 +267,16 @@ def test_a_truncated_file_of_a_standby_fails_the_restore_test(make_cluster):
         primary.query(f"CREATE TABLE {table} (number int PRIMARY KEY) WITH (autovacuum_enabled = off); "
                       f"INSERT INTO {table} SELECT generate_series(1, 1000)")
 
+    for table in "bare", "bare_shrunk":
+        primary.query(f"CREATE TABLE {table} WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 1000) AS number")
+
     def are_all_visible():
         """Until the standby's feedback has passed the new rows, VACUUM marks no page in the map."""
         primary.query("VACUUM (FREEZE) stock, holed, shrunk")
         return primary.query("SELECT bool_and(relallvisible = relpages) FROM pg_class WHERE relname IN ('stock', 'holed', 'shrunk')")
     cluster.wait(are_all_visible, 60, "the maps are complete")
-    primary.query("DELETE FROM shrunk WHERE number > 300")
-    primary.query("VACUUM shrunk")  # a file that PostgreSQL itself has truncated is intact
+    primary.query("DELETE FROM shrunk WHERE number > 300; DELETE FROM bare_shrunk WHERE number > 300")
+    primary.query("VACUUM shrunk, bare_shrunk")  # a file that PostgreSQL itself has truncated is intact
     # The planner would fail at these expressions without the users' search_path.
     primary.query("CREATE FUNCTION inner_one(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT $1'; "
                   "CREATE FUNCTION outer_one(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT $1'; "
@@ -287,11 +291,16 @@ def test_a_truncated_file_of_a_standby_fails_the_restore_test(make_cluster):
         assert f"backup: done on {standby}" in primary.ttorch("backup", "now", "--full", timeout=120)
         return primary.ttorch("backup", "drill", timeout=120, check=False)
 
-    for table, rest in ("stock", b""), ("fresh", b""), ("holed", bytes(8192)):  # later WAL can extend the file again
+    hole = bytes(8192)  # later WAL can extend the file again
+    for table, rest in ("bare", b""), ("bare", hole), ("stock", b""), ("fresh", b""), ("holed", hole):
         file = standby.pgdata / primary.query(f"SELECT pg_relation_filepath('{table}')")
         pages = file.read_bytes()
         file.write_bytes(pages[:-8192] + rest)
         test = test_backup()
         assert test.returncode == 1 and f"public.{table} lacks pages" in test.stderr and "backup now --full" in test.stderr, test
         file.write_bytes(pages)
-    assert test_backup().returncode == 0
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:  # pages that are newer than the copy are not lost
+        test = pool.submit(test_backup)
+        cluster.wait(lambda: primary.query("INSERT INTO bare SELECT generate_series(1, 300); CHECKPOINT; SELECT true") and test.done(),
+                     240, "the restore test has ended")
+    assert test.result().returncode == 0, test.result()

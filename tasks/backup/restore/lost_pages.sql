@@ -1,9 +1,8 @@
--- The checks of a restore test.
+-- The statements of lost_pages.c. pg_class.relpages and the size of the primary's file prove nothing, because a standby
+-- lacks the empty pages at the end of a file, and a VACUUM can be interrupted after it has truncated one.
 
--- name: check_lengths
--- Fails if a table has lost pages. Checksums and amcheck see only the pages that are there, so this asks what else
--- refers to them: the visibility map, and an index. pg_class.relpages proves nothing, because a standby lacks the
--- empty pages at the end of a file, and a VACUUM can be interrupted after it has truncated one.
+-- name: referred
+-- Fails if the visibility map or an index refers to a page that its table lacks.
 -- test: parse
 DO $$
 DECLARE
@@ -71,3 +70,61 @@ BEGIN
         COMMIT; -- releases the locks
     END LOOP;
 END $$;
+
+-- name: absent
+-- Lists the pages that the copy lacks in tables without a B-tree index: empty ones, and the first behind the end. Most
+-- of them never had rows. This follows `referred`, which has written the files and disabled some indexes.
+WITH tables AS MATERIALIZED (
+    SELECT c.oid::regclass AS name, pg_relation_filepath(c.oid) AS path, pg_relation_size(c.oid) AS size
+    FROM pg_class c
+    JOIN pg_am a ON a.oid = c.relam
+    WHERE a.amname = 'heap'
+      AND relkind IN ('r', 'm')
+      AND relpersistence = 'p'
+      AND NOT EXISTS (
+          SELECT
+          FROM pg_index
+          JOIN pg_class x ON x.oid = indexrelid
+          JOIN pg_am m ON m.oid = x.relam
+          WHERE indrelid = c.oid AND indisvalid AND m.amname = 'btree'
+      )
+)
+SELECT json_build_object(
+    'system', (pg_control_system()).system_identifier::text,
+    'lsn', pg_last_wal_replay_lsn(),
+    'pages', json_agg(json_build_object('name', name, 'file', file, 'start', start))
+)
+FROM tables,
+     pg_control_init() sizes,
+     LATERAL (SELECT generate_series(0, size / database_block_size) AS block) blocks,
+     LATERAL (
+         SELECT concat_ws('.', path, nullif(block / blocks_per_segment, 0)) AS file,
+                block % blocks_per_segment * database_block_size AS start
+     ) place
+WHERE rtrim(coalesce(pg_read_binary_file(file, start, 24, true), ''), decode('00', 'hex')) = ''
+HAVING count(*) > 0;
+
+-- name: upstream
+SELECT current_setting('primary_conninfo') WHERE pg_is_in_recovery();
+
+-- name: written
+-- Names a table for which this server has one of those pages, with a last change that the copy has replayed. A page
+-- begins with the LSN of that change, as two numbers in the machine's byte order; byte 18 shows that order.
+-- A server that is behind the copy proves nothing, because a VACUUM can have truncated the table since.
+\set copy '{"system": "1", "lsn": "0/1000000", "pages": [{"name": "public.stock", "file": "base/5/16384", "start": 8192}]}'
+WITH copy AS MATERIALIZED (
+    SELECT lsn, pages
+    FROM json_to_record(:'copy') AS (system text, lsn pg_lsn, pages json)
+    WHERE system = (pg_control_system()).system_identifier::text
+      AND lsn <= CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END
+)
+SELECT name
+FROM copy,
+     json_to_recordset(pages) AS page (name text, file text, start int8),
+     pg_read_binary_file(file, start, 24, true) header
+WHERE (
+    SELECT sum(get_byte(header, at) * 256::numeric ^ CASE get_byte(header, 18) WHEN 4 THEN (at + 4) % 8 ELSE 7 - at END)
+    FROM generate_series(0, 7) at
+    WHERE length(header) = 24
+) BETWEEN 1 AND lsn - '0/0'
+LIMIT 1;
