@@ -1,6 +1,7 @@
 /* Opens every libpq connection of ttorch, with the settings of net/sql.h. */
 #include "net/sql.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 
 #include "base/panic.h"
@@ -14,7 +15,7 @@
 /* These sessions poll, and send password hashes. pgaudit still logs programs such as pg_dump. */
 #define WITHOUT_AUDIT " -c pgaudit.log=none"
 
-static bool is_17_or_later;
+static atomic_bool is_17_or_later; /* the thread of pgctl sets it at a reload, and the main thread logs in too */
 
 void sql_set_major(unsigned major) { is_17_or_later = pg_has(major, PG_TRANSACTION_TIMEOUT); }
 
