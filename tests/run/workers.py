@@ -25,6 +25,8 @@ COMPUTING = ("lint", "model", "sim")
 # Kinds that run together, and how many seats a part takes. Nothing that computes runs beside real leases.
 STAGES = (dict.fromkeys((*COMPUTING, "unit", "checks"), 1), {"hosts": 3, "faults": 2, "releases": 1, "cluster": 1},
           dict.fromkeys(("image", "arm64"), math.inf))
+# These compare two times that they measure, and other tests would slow down only one of them.
+ALONE = ("tests/faults/test_forecast.py",)
 PROCESSORS = min(len(os.sched_getaffinity(0)), 4)
 # These keep their files on a disk. All others kill processes and never a disk, so memory serves them as well, and faster.
 ON_DISK = re.compile(r"tests/(faults|image|arm64)/|unit/test_(consensus|disk|raft)")
@@ -62,12 +64,15 @@ class Workers:
 
     def _run_stage(self, stage, parts, start, tell):
         """Large files begin first, so that none runs alone at the end."""
-        waiting = sorted((part for part in parts if part.kind in stage), key=lambda part: (-stage[part.kind], -len(part.cases)))
+        def count_seats(part):
+            return math.inf if part.name in ALONE else stage[part.kind]
+
+        waiting = sorted((part for part in parts if part.kind in stage), key=lambda part: (-count_seats(part), -len(part.cases)))
         running = {}  # future: its seats
         while waiting or running:
-            if waiting and (not running or sum(running.values()) + stage[waiting[0].kind] <= self.seats):
+            if waiting and (not running or sum(running.values()) + count_seats(waiting[0]) <= self.seats):
                 part = waiting.pop(0)
-                running[start(part)] = stage[part.kind]
+                running[start(part)] = count_seats(part)
                 continue
             for future in concurrent.futures.wait(running, return_when=concurrent.futures.FIRST_COMPLETED).done:
                 del running[future]
