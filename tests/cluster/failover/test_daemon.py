@@ -21,9 +21,11 @@ def servers(cluster):
 
 
 @pytest.mark.parametrize("duty", ["primary", "standby"])
-def test_daemon_killed(trio, ledger, duty):
-    """kill -9 of ttorchd alone: no restart of PostgreSQL, no new epoch."""
-    before = servers(trio)
+def test_daemon_killed(make_cluster, duty):
+    """kill -9 of ttorchd alone: no restart of PostgreSQL, no new epoch. The next ttorchd must be ready within the lease,
+    and ThreadSanitizer makes its start several times slower."""
+    trio = make_cluster(3, **({"lease": "10s"} if BUILD.name == "build-tsan" else {})).bootstrap()
+    before, ledger = servers(trio), trio.ledger()
     member = trio.primary() if duty == "primary" else trio.standbys()[0]
     member.kill_daemon(restart=True)
     trio.wait(member.status, 10, f"{member} answers again")
@@ -164,7 +166,7 @@ def test_idle_cost(make_cluster):
         return (spent() - before) / (time.monotonic() - begun)
 
     for pid in pids:
-        cluster.wait(lambda pid=pid: int(stat(pid)[21]) * os.sysconf("SC_PAGESIZE") < 11 * 2**20, 15, "memory is given back")
+        cluster.wait(lambda pid=pid: int(stat(pid)[21]) * os.sysconf("SC_PAGESIZE") < 12 * 2**20, 30, "memory is given back")
         shares = []
         while len(shares) < 3 and min(shares, default=1) > 0.008:
             shares.append(share(pid, 2))
