@@ -16,7 +16,7 @@ pytestmark = pytest.mark.limit(200)
 
 @pytest.fixture
 def member(of_file, limit):
-    settings = {"publish": {"health": HEALTH}, "postgresql": {"parameters": {"max_connections": "30", "max_prepared_transactions": "5"}}}
+    settings = {"publish": {"health": HEALTH}, "postgresql": {"parameters": {"max_connections": "40", "max_prepared_transactions": "5"}}}
     return of_file(lambda: Cluster(1, lease="10s", **settings), Cluster.bootstrap).primary()
 
 
@@ -106,7 +106,7 @@ def test_the_head_of_a_lock_queue_is_named(member, send):
         report.cursor().execute("BEGIN; TABLE orders")
         send("ALTER TABLE orders ADD note text")
         wait_for_queue(member, 1, seconds=1)
-        for _ in range(28 - member.query("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'")):
+        for _ in range(38 - member.query("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'")):
             send("TABLE orders")
         told = doctor(member.cluster)
         assert f"the blocker is session {report.get_backend_pid()} " in told and "max_connections" not in told
@@ -167,7 +167,7 @@ def test_a_superuser_that_leaks_sessions_is_named(member):
     """It also takes the reserved places, so the remedy cannot log in."""
     with contextlib.ExitStack() as leaked:
         with pytest.raises(psycopg2.OperationalError, match="too many clients"):
-            for _ in range(31):
+            for _ in range(41):
                 leaked.callback(member.connect(application_name="leaky").close)
         told = member.cluster.wait(lambda: (row := find_condition(member, "sessions")) and "kill" in row["remedy"] and row, 30, "full")
         assert "idle sessions of postgres, application leaky" in told["text"]

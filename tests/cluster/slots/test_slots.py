@@ -430,8 +430,9 @@ def test_the_copies_stay_if_the_database_is_renamed(shop):
 
 
 def test_the_stream_has_nothing_of_ttorch(make_cluster):
-    """ttorchd commits in the database postgres: to probe, and when the first standby joins. The log stays quiet too."""
-    cluster = make_cluster(1, postgresql={"parameters": {"wal_level": "logical"}}).bootstrap()
+    """ttorchd commits in the database postgres: to probe, and when the first standby joins. The log stays quiet too.
+    An ANALYZE of autovacuum would show as an empty transaction."""
+    cluster = make_cluster(1, postgresql={"parameters": {"wal_level": "logical", "autovacuum": "off"}}).bootstrap()
     primary = cluster.primary()
     primary.query("CREATE TABLE item (id int)")
     primary.query("SELECT pg_create_logical_replication_slot('feed', 'test_decoding')")
