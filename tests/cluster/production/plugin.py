@@ -13,6 +13,8 @@ CHOSEN = ("failover/test_failover.py", "failover/test_switchover.py", "members/t
 LEFT_OUT = ("test_tablespaces",  # it makes the first data directory itself
             "test_own_archive_has_no_gap_after_failovers",  # its pg_basebackup would write into the live tablespace
             "test_commits_that_skip_the_wait_are_reported_with_a_remedy")  # it needs a cluster without unlogged tables
+WITHOUT_BACKUPS = ("backup/",  # these enable them
+                   "test_wal_for_a_rewind_is_gone")  # an archive would have that WAL
 
 cluster.Cluster = Production  # before any test imports it
 
@@ -24,7 +26,7 @@ def pytest_collection_modifyitems(items):
 
 
 def pytest_runtest_setup(item):
-    Production.has_backups = item.path.parent.name != "backup"  # those tests enable them
+    Production.has_backups = not any(name in item.nodeid for name in WITHOUT_BACKUPS)
 
 
 @pytest.hookimpl(trylast=True)
