@@ -21,7 +21,8 @@ static PGconn *connect_upstream(const struct config *config) {
                                            .keywords = keywords});
 }
 
-/* A server that cannot be asked says nothing against the backup. */
+/* Fails if the live server has a page that the copy lacks. If that server cannot answer, the backup may well be intact,
+ * so this only warns. */
 static status compare(const struct restored *restored, const char *database, struct error *error) {
     struct error unasked;
     auto_clear PGresult *absent = restored_ask(restored, database, LOST_PAGES_ABSENT_SQL, error);
@@ -30,19 +31,19 @@ static status compare(const struct restored *restored, const char *database, str
     auto_finish PGconn *upstream = connect_upstream(restored->backups->config);
     auto_clear PGresult *lost =
         db_ask(upstream, LOST_PAGES_WRITTEN_SQL, DB_PARAMETERS(row_text(absent, 0, ONLY_COLUMN)), &unasked);
-    if (lost == NULL)
-        fprintf(stderr, "ttorch: warning: could not compare the tables of %s with the primary's: %s\n", database,
-                unasked.text);
-    return PQntuples(lost) == 0 ? OK
-                                : error_set(error, "database %s of the copy: table %s lacks pages that the primary has",
-                                            database, row_text(lost, 0, ONLY_COLUMN));
+    if (PQntuples(lost) == 0)
+        fprintf(stderr, "ttorch: warning: could not compare the tables of %s with the live ones: %s\n", database,
+                lost == NULL ? unasked.text : "the live server is behind the copy, or has another system identifier");
+    else if (!PQgetisnull(lost, 0, 0))
+        return error_set(error, "database %s of the copy: table %s lacks pages that the live table has", database,
+                         row_text(lost, 0, ONLY_COLUMN));
+    return OK;
 }
 
 status lost_pages_check(const struct restored *restored, struct error *error) {
     auto_clear PGresult *names = restored_list_databases(restored, error);
     status result = names != NULL ? restored_run_in_all(restored, LOST_PAGES_REFERRED_SQL, error) : FAILED;
-    /* With another cluster's repository, the primary has another history than the copy. */
-    for (int i = 0; result == OK && !restored->backups->is_read_only && i < PQntuples(names); i++)
+    for (int i = 0; result == OK && i < PQntuples(names); i++)
         result = compare(restored, row_text(names, i, ONLY_COLUMN), error);
     return result;
 }

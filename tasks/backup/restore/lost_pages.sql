@@ -110,7 +110,8 @@ SELECT current_setting('primary_conninfo') WHERE pg_is_in_recovery();
 -- name: written
 -- Names a table for which this server has one of those pages, with a last change that the copy has replayed. A page
 -- begins with the LSN of that change, as two numbers in the machine's byte order; byte 18 shows that order.
--- A server that is behind the copy proves nothing, because a VACUUM can have truncated the table since.
+-- The name is null if there is no such table. A server of another cluster returns no row. So does one that is behind
+-- the copy, because a VACUUM can have truncated the table since.
 \set copy '{"system": "1", "lsn": "0/1000000", "pages": [{"name": "public.stock", "file": "base/5/16384", "start": 8192}]}'
 WITH copy AS MATERIALIZED (
     SELECT lsn, pages
@@ -118,13 +119,16 @@ WITH copy AS MATERIALIZED (
     WHERE system = (pg_control_system()).system_identifier::text
       AND lsn <= CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END
 )
-SELECT name
-FROM copy,
-     json_to_recordset(pages) AS page (name text, file text, start int8),
-     pg_read_binary_file(file, start, 24, true) header
-WHERE (
-    SELECT sum(get_byte(header, at) * 256::numeric ^ CASE get_byte(header, 18) WHEN 4 THEN (at + 4) % 8 ELSE 7 - at END)
-    FROM generate_series(0, 7) at
-    WHERE length(header) = 24
-) BETWEEN 1 AND lsn - '0/0'
-LIMIT 1;
+SELECT (
+    SELECT name
+    FROM json_to_recordset(pages) AS page (name text, file text, start int8),
+         pg_read_binary_file(file, start, 24, true) header
+    WHERE (
+        SELECT sum(get_byte(header, at) *
+                   256::numeric ^ CASE get_byte(header, 18) WHEN 4 THEN (at + 4) % 8 ELSE 7 - at END)
+        FROM generate_series(0, 7) at
+        WHERE length(header) = 24
+    ) BETWEEN 1 AND lsn - '0/0'
+    LIMIT 1
+)
+FROM copy;

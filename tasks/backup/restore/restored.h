@@ -51,7 +51,7 @@ status restored_check_complete(const struct restored *restored, struct error *er
 /* Rolls back the transactions that were prepared, and not committed, at the target. Their locks would block a dump or a
  * check forever. */
 status restored_roll_back_prepared(const struct restored *restored, struct error *error) must_check;
-/* The names of the databases that admit sessions, as of restored_ask. */
+/* Lists the databases that admit sessions. NULL with an error; else PQclear the result. */
 PGresult *restored_list_databases(const struct restored *restored, struct error *error);
 /* Runs the SQL in each of them. */
 status restored_run_in_all(const struct restored *restored, const char *sql, struct error *error) must_check;

@@ -304,3 +304,7 @@ def test_a_truncated_file_of_a_standby_fails_the_restore_test(make_cluster):
         cluster.wait(lambda: primary.query("INSERT INTO bare SELECT generate_series(1, 300); CHECKPOINT; SELECT true") and test.done(),
                      240, "the restore test has ended")
     assert test.result().returncode == 0, test.result()
+    assert "could not compare" not in standby.log()
+    primary.query("ALTER FUNCTION json_to_record(json) RENAME TO absent")  # the primary fails to answer
+    assert primary.ttorch("backup", "drill", timeout=120, check=False).returncode == 0
+    assert "could not compare the tables of postgres with the live ones" in standby.log()
