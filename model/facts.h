@@ -108,8 +108,8 @@ struct facts {
 
     uint32_t promotion_ms; /* see pgctl/rehearsal/promotion_time.h */
     struct room room;
-    bool wal_is_short;    /* slots that hold much WAL must go */
-    bool side_lacks_room; /* the side of an upgrade must go, or the live server will soon find a disk full */
+    bool wal_is_short;        /* slots that hold much WAL must go */
+    nsec side_lacked_room_at; /* the last look, if it left too little room for the side of an upgrade; else 0 */
     DataSizes sizes;
     uint64_t wal_left;      /* free bytes on the disk of the WAL; 0 = unknown */
     uint64_t wal_disk_left; /* 0 = the WAL has no disk of its own */

@@ -480,6 +480,7 @@ struct upgrading {
     TaskReport report;
     unsigned failures;      /* of this order, in a row */
     nsec again_at;          /* it is tried again then; 0 = it is not */
+    nsec gave_up_at;        /* the last moment with an order that `gives_up`; 0 = there was none */
     uint64_t seen_turn;     /* this daemon had caught up when that phase began */
     nsec held_since;        /* in a switch, clients have waited; 0 = they have not */
     nsec stopped_at;        /* in a switch, the stop began; 0 = it has not */

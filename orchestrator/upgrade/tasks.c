@@ -122,14 +122,15 @@ static void fill_order(const struct core *core, UpgradeTask task, struct task_or
     memcpy(order->subscribers, core->history.slots, sizeof(Slot) * core->history.slots_count);
 }
 
-/* A side that is part of a switch stays. A task that has begun to give up goes on, although that frees space. */
+/* A side that is part of a switch stays. A task that has begun to give up goes on, although that frees space. The next
+ * task gives up only if the disk was looked at after that. */
 static bool must_give_up(const struct core *core, const struct task_order *order, bool is_retry) {
     const struct task_order *last = &core->upgrading.order;
     bool grows = order->task == TASK_BUILD || order->task == TASK_FEED || order->task == TASK_FOLLOW ||
                  order->task == TASK_COMPARE;
     if (!grows || core->history.upgrade.phase == UPGRADE_SWITCHING)
         return false;
-    return core->facts.side_lacks_room ||
+    return core->facts.side_lacked_room_at > core->upgrading.gave_up_at ||
            (last->gives_up && last->task == order->task && last->turn == order->turn && !is_retry);
 }
 
@@ -166,6 +167,8 @@ static bool must_keep_results(struct core *core, struct actions *actions) {
 void tasks_step(struct core *core, struct actions *actions) {
     struct upgrading *upgrading = &core->upgrading;
     UpgradeTask task = find_task(core);
+    if (upgrading->order.gives_up)
+        upgrading->gave_up_at = core->now;
     if (must_keep_results(core, actions) || task == TASK_NONE) {
         end_task(core, actions);
         return;

@@ -352,12 +352,13 @@ static void look_at_wal(struct space *space) {
 
 /* It shares each file system with the live server. Its task does the work (tasks/upgrade/side/side.h). The expected use
  * is capped, because one large file that somebody copies in would otherwise cost the side on a half empty disk. */
-static void look_at_side(struct space *space, const struct room *fullest) {
+static void look_at_side(struct space *space, const struct room *fullest, nsec began_at) {
     uint64_t spared = room_spared_by_side(space->wal.size);
     uint64_t expected = clamp(space->taken_per_s * REMOVING_MS / 1000, 0, spared / 2);
     space->facts->wal_is_short = space->wal_is_short;
-    space->facts->side_lacks_room = (fullest->size != 0 && fullest->left < room_spared_by_side(fullest->size)) ||
-                                    (space->wal.size != 0 && space->wal.left < spared + expected);
+    bool lacks_room = (fullest->size != 0 && fullest->left < room_spared_by_side(fullest->size)) ||
+                      (space->wal.size != 0 && space->wal.left < spared + expected);
+    space->facts->side_lacked_room_at = lacks_room ? began_at : 0;
 }
 
 /* ---- ttorchd's own directory ---- */
@@ -493,11 +494,12 @@ static bool slot_limit_is_outdated(const struct space *space) {
 static void on_tick(uv_timer_t *timer) {
     struct space *space = timer->data;
     struct room *room = &space->facts->room;
+    nsec began_at = time_now();
     *room = room_look(pgctl_data_path(space->pgctl));
     if (space_is_full(space))
         space->full_at = time_now();
     look_at_wal(space);
-    look_at_side(space, room);
+    look_at_side(space, room, began_at);
     if (!pgctl_is_in_a_hurry(space->pgctl) && slot_limit_is_outdated(space))
         space->load_settings(space->pgctl);
     rotated_log_continue(space->pgctl);

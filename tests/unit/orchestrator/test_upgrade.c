@@ -600,7 +600,7 @@ static void test_a_new_cluster_keeps_the_side_of_an_earlier_one(void **state) {
 }
 
 static const struct task_order *order_when_room_lacks(bool lacks) {
-    facts.side_lacks_room = lacks;
+    facts.side_lacked_room_at = lacks ? core.now + 1 : 0;
     pgctl_looks();
     return did(ACTION_TASK) != NULL ? &did(ACTION_TASK)->task.order : NULL;
 }
@@ -614,6 +614,18 @@ static void test_a_side_that_lacks_room_is_given_up_once(void **state) {
     task_reports(TASK_FOLLOW, TASK_BROKEN);
     nothing_happens_for(1000);
     assert_false(order_when_room_lacks(false)->gives_up);
+}
+
+static void test_a_new_copy_is_not_given_up_for_the_room_that_the_last_one_took(void **state) {
+    (void)state;
+    cluster_starts(1);
+    side_follows(false);
+    assert_true(order_when_room_lacks(true)->gives_up);
+    apply(step(UPGRADE_REBUILDS));
+    apply(step(UPGRADE_ADVANCES));
+    assert_int_equal(core.upgrading.order.task, TASK_BUILD);
+    assert_false(core.upgrading.order.gives_up);
+    assert_true(order_when_room_lacks(true)->gives_up);
 }
 
 static void test_no_side_is_given_up_during_a_switch(void **state) {
@@ -901,6 +913,7 @@ int main(void) {
         cmocka_unit_test(test_finish_does_not_wait_for_a_lost_primary),
         cmocka_unit_test(test_a_slow_stop_is_neither_cancelled_nor_called_off),
         cmocka_unit_test(test_a_side_that_lacks_room_is_given_up_once),
+        cmocka_unit_test(test_a_new_copy_is_not_given_up_for_the_room_that_the_last_one_took),
         cmocka_unit_test(test_no_side_is_given_up_during_a_switch),
         cmocka_unit_test(test_finish_waits_until_a_standby_has_the_new_version),
     };
