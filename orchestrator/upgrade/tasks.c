@@ -123,14 +123,15 @@ static void fill_order(const struct core *core, UpgradeTask task, struct task_or
 }
 
 /* A side that is part of a switch stays. A task that has begun to give up goes on, although that frees space. The next
- * task gives up only if the disk was looked at after that. */
+ * task gives up only if the disk was looked at after that. The old data is only stopped, which frees nothing, and a
+ * new copy would replace it: there, the earlier look still counts. */
 static bool must_give_up(const struct core *core, const struct task_order *order, bool is_retry) {
     const struct task_order *last = &core->upgrading.order;
     bool grows = order->task == TASK_BUILD || order->task == TASK_FEED || order->task == TASK_FOLLOW ||
                  order->task == TASK_COMPARE;
     if (!grows || core->history.upgrade.phase == UPGRADE_SWITCHING)
         return false;
-    return core->facts.side_lacked_room_at > core->upgrading.gave_up_at ||
+    return core->facts.side_lacked_room_at > (order->is_switched ? 0 : core->upgrading.gave_up_at) ||
            (last->gives_up && last->task == order->task && last->turn == order->turn && !is_retry);
 }
 

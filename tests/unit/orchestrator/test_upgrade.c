@@ -628,6 +628,16 @@ static void test_a_new_copy_is_not_given_up_for_the_room_that_the_last_one_took(
     assert_true(order_when_room_lacks(true)->gives_up);
 }
 
+static void test_no_new_copy_replaces_the_old_data_on_a_full_disk(void **state) {
+    (void)state;
+    cluster_has_switched(1, false);
+    assert_true(order_when_room_lacks(true)->gives_up);
+    apply(step(UPGRADE_REBUILDS));
+    apply(step(UPGRADE_ADVANCES));
+    assert_int_equal(core.upgrading.order.task, TASK_BUILD);
+    assert_true(core.upgrading.order.gives_up);
+}
+
 static void test_no_side_is_given_up_during_a_switch(void **state) {
     (void)state;
     cluster_starts(2);
@@ -914,6 +924,7 @@ int main(void) {
         cmocka_unit_test(test_a_slow_stop_is_neither_cancelled_nor_called_off),
         cmocka_unit_test(test_a_side_that_lacks_room_is_given_up_once),
         cmocka_unit_test(test_a_new_copy_is_not_given_up_for_the_room_that_the_last_one_took),
+        cmocka_unit_test(test_no_new_copy_replaces_the_old_data_on_a_full_disk),
         cmocka_unit_test(test_no_side_is_given_up_during_a_switch),
         cmocka_unit_test(test_finish_waits_until_a_standby_has_the_new_version),
     };
