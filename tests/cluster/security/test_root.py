@@ -47,9 +47,10 @@ def idle(make_cluster):
 
 
 @pytest.fixture
-def make_roots():
+def make_roots(clusters):
     with contextlib.ExitStack() as stack:
         yield lambda member: stack.enter_context(contextlib.closing(RootsFiles(member.port)))
+        clusters.close_own()  # a daemon that still runs could write into these files while they are removed
 
 
 # ---- every path, and every verb ----
