@@ -2,7 +2,8 @@ project('ttorch', 'c',
   version: '0.6.0',
   license: 'PostgreSQL',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
+  # gnu2x is C23 with GNU's extensions, by the name that Debian 12's meson and gcc know too.
+  default_options: ['c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
 
 cc = meson.get_compiler('c')
 add_project_arguments(
@@ -10,6 +11,8 @@ add_project_arguments(
                              '-Wno-missing-field-initializers', '-Wno-sign-conversion',
                              '-fno-omit-frame-pointer'),
   '-D_GNU_SOURCE', language: 'c')
+# From gcc 15 on, an initializer leaves the rest of a union undefined. Events, actions and commands rely on zeros there.
+add_project_arguments(cc.get_supported_arguments('-fzero-init-padding-bits=all'), language: 'c')
 # With sanitizers, gcc 14 warns of what would happen behind their own checks.
 if get_option('b_sanitize') != 'none'
   add_project_arguments(cc.get_supported_arguments('-Wno-format-truncation'), language: 'c')

@@ -4,6 +4,7 @@
 set -euo pipefail
 umask 022
 export LC_ALL=C.UTF-8 TZ=UTC
+export CC=/usr/bin/gcc # the packages name the Debian source of all that they contain, also of the compiler's routines
 cd "$(dirname "$0")/.."
 build=$(realpath -m "$1") output=$(realpath -m "$2")
 version=$(dpkg-parsechangelog --show-field Version)

@@ -169,7 +169,7 @@ setup_postgres_versions() { # setup_postgres_versions VERSION...
 # Debian's Node; another Node brings npm along. Debian has no postgres.js.
 have_node_module() { NODE_PATH=/usr/share/nodejs:build/node/node_modules node -e "require('$1')" 2>/dev/null; }
 install_node_modules() {
-    local modules=(postgres@3)
+    local modules=(postgres@4)
     if apt_get install --simulate node-pg >/dev/null 2>&1; then need node-pg; else modules+=(pg@8); fi
     command -v npm >/dev/null || install npm
     say "installing with npm into build/node: ${modules[*]}"

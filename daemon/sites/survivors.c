@@ -151,7 +151,7 @@ static void learn_site(struct daemon *daemon) {
 void survivors_open(struct daemon *daemon) {
     struct error error;
     auto_free char *text = NULL;
-    memset(&survivors, 0, offsetof(__typeof__(survivors), heard));
+    memset(&survivors, 0, offsetof(typeof(survivors), heard));
     survivors.heard_count = 0;
     wal_reader_forget();
     if (file_read_checked(&text, STR_FORMAT(SITE_FILE, daemon->config->data_directory), &error) != OK)

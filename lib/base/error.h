@@ -8,7 +8,7 @@
 #include "base/limits.h"
 
 #define must_check __attribute__((warn_unused_result))
-#define not_used   __attribute__((unused)) /* before a parameter that only the type of a callback demands */
+#define not_used   [[maybe_unused]] /* before a parameter that only the type of a callback demands */
 
 /* Frees a pointer at the end of its block, so that a failure can return at once: `auto_free char *text = ...;`
  * Every variable of the declaration needs an initial value, which can be NULL. Never return or keep such a pointer. */

@@ -124,7 +124,7 @@ static bool may_have_asked(CURL *curl, CURLcode code) {
     return sent > 0 && (code == CURLE_GOT_NOTHING || code == CURLE_RECV_ERROR || code == CURLE_OPERATION_TIMEDOUT);
 }
 
-static status unreachable(CURL *curl, const struct client *client, CURLcode code, struct error *error) {
+static status explain_no_answer(CURL *curl, const struct client *client, CURLcode code, struct error *error) {
     long why = 0;
     libcurl.easy_getinfo(curl, CURLINFO_OS_ERRNO, &why);
     bool local = client->url[0] == '\0';
@@ -204,7 +204,7 @@ static status ask(const struct client *client, const char *path, const char *bod
         snprintf(caught_up, sizeof caught_up, "%s", address);
     *ret_http_status = 0;
     libcurl.easy_getinfo(curl, CURLINFO_RESPONSE_CODE, ret_http_status);
-    status result = code != CURLE_OK ? unreachable(curl, client, code, error)
+    status result = code != CURLE_OK ? explain_no_answer(curl, client, code, error)
                                      : read_answer(&answer, *ret_http_status, ret_json, error);
     if (body != NULL && may_have_asked(curl, code))
         result = error_set_hint(error, "\"ttorch status\" and \"ttorch history\" show whether it was recorded.",

@@ -17,7 +17,7 @@
     F(easy_strerror)         \
     F(free) F(global_init) F(slist_append) F(slist_free_all) F(url) F(url_cleanup) F(url_get) F(url_set)
 
-#define LIBCURL_POINTER(name) __typeof__(curl_##name) *(name);
+#define LIBCURL_POINTER(name) typeof(curl_##name) *(name);
 /* Valid after libcurl_load has succeeded. */
 extern struct libcurl { LIBCURL_FUNCTIONS(LIBCURL_POINTER) } libcurl;
 

@@ -20,6 +20,7 @@ NOT_OURS = ("tests/fuzz/corpus/", "tests/sim/stories/")  # inputs that were reco
 TIDY_BATCH = 20  # files for one process: its start takes nearly as long as a file
 ANALYZER_STEPS = 20000  # for each function; clang's default of 225,000 is too slow for CI
 LEAK = re.compile(r"Potential (memory )?leak")  # the analyzer does not see that auto_free frees; the unit tests have LeakSanitizer
+GCC_ONLY = "-fzero-init-padding-bits=all"  # clang refuses it
 FORMAT_VERSION = "14."  # others lay out some files differently
 
 
@@ -108,7 +109,7 @@ def run_tidy(names, scratch, root):
 
 def check_tidy(sources, scratch):
     database = scratch / "compile_commands.json"
-    database.write_text(json.dumps([entry for entry in sources.units.values() if entry]), encoding="utf-8")
+    database.write_text(json.dumps([entry for entry in sources.units.values() if entry]).replace(GCC_ONLY, ""), encoding="utf-8")
     groups = ([name for name, entry in sources.units.items() if entry and name.startswith("tests/") == is_test] for is_test in (0, 1))
     return check_each(lambda batch: run_tidy(batch, scratch, sources.root),
                       [names[first:first + TIDY_BATCH] for names in groups for first in range(0, len(names), TIDY_BATCH)])

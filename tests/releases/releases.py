@@ -38,8 +38,9 @@ class NotBuilt(Exception):
 
 
 def run(*command, seconds=600):
+    """The releases were built with Debian's gcc. They lack the flag in meson.build that gcc 15 and later need."""
     return subprocess.run(command, capture_output=True, text=True, timeout=seconds, check=False, stdin=subprocess.DEVNULL,
-                          env={**os.environ, "GIT_TERMINAL_PROMPT": "0"})
+                          env={**os.environ, "GIT_TERMINAL_PROMPT": "0", "CC": "/usr/bin/gcc"})
 
 
 def git(*words):

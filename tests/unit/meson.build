@@ -224,6 +224,7 @@ unit_tests = {
   'base/test_controls': [base_dep],
   'base/test_secret': [base_dep],
   'base/test_weekly': [base_dep],
+  'base/test_initializers': [],
   'base/test_shorten': [base_dep],
   'postgres/test_postgres_files': [base_dep],
   'base/test_sparse': [base_dep],
