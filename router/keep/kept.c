@@ -383,6 +383,8 @@ void kept_continue(struct session *session) {
         requests = pass_requests(session);
     if (answers == STEP_GONE || requests == STEP_GONE)
         return;
+    if (kept->phase == KEPT_RELAY && kept->asked_for > kept->urge) /* the next reason to move asks again */
+        kept->asked_for = kept->urge > URGE_EXAMINE ? kept->urge : URGE_EXAMINE;
     errno = 0;
     bool client_is_slow = socket_send(session->client->fd, &kept->to_client);
     bool client_is_gone = errno == EPIPE || errno == ECONNRESET;

@@ -85,8 +85,6 @@ static void urge_session(struct session *session) {
     if (urge == URGE_STOP && kept->urge != URGE_STOP)
         kept->is_awaited = kept->phase != KEPT_RELAY || track_is_idle(&kept->track) ||
                            uv_now(session->all->loop) < kept->busy_since_ms + YOUNG_MS;
-    if (kept->asked_for > urge && kept->phase == KEPT_RELAY) /* the next reason to move asks again */
-        kept->asked_for = urge > URGE_EXAMINE ? urge : URGE_EXAMINE;
     kept->is_awaited &= urge == URGE_STOP && kept->track.obstacle == OBSTACLE_NONE;
     kept->urge = urge;
     tick_within(mover_of(session), kept->is_awaited ? MOVING_TICK_MS : TICK_MS);

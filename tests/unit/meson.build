@@ -236,6 +236,7 @@ unit_tests = {
   'daemon/test_notify': [notify_dep, base_dep],
   'cli/test_demo': [demo_dep],
   'cli/test_auto_conf': [verbs_dep, declare_dependency(link_args: '-Wl,--wrap=sql_connect,--wrap=PQresultErrorField')],
+  'router/test_router_asking': [router_dep],
   'router/test_router_pace': [router_dep],
   'router/test_router_routes': [router_dep],
   'router/test_router_sessions': [router_dep, declare_dependency(link_whole: helpers['port'])],
