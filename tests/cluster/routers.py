@@ -43,6 +43,9 @@ class Router:
     def __enter__(self):
         self.start()
         self.wait_routes()
+        if self.settings.get("keep_sessions"):  # A member counts a new router after a moment. Until then, its stop does not wait.
+            self.wait(lambda: all(row["processes"] for voter in self.cluster.voters if voter.runs()
+                                  for row in voter.get("/v1/routers")["routers"] if row["name"] == self.name), "each voter counts it")
         return self
 
     def __exit__(self, failure, *_more):
