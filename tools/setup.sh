@@ -167,7 +167,7 @@ setup_postgres_versions() { # setup_postgres_versions VERSION...
 
 # What only test_clients.py, test_flask.py, test_kept_drivers.py and test_patroni.py in tests/cluster/ need. Debian's `pg` wants
 # Debian's Node; another Node brings npm along. Debian has no postgres.js.
-have_node_module() { NODE_PATH=/usr/share/nodejs:build/node/node_modules node -e "require('$1')" 2>/dev/null; }
+have_node_module() { NODE_PATH=/usr/share/nodejs:build/node/node_modules node -e "require.resolve('$1')" 2>/dev/null; }
 install_node_modules() {
     local modules=(postgres@4)
     if apt_get install --simulate node-pg >/dev/null 2>&1; then need node-pg; else modules+=(pg@8); fi

@@ -14,8 +14,9 @@ function openPg(connectionString) {
   return (sql, values) => pool.query(sql, values);
 }
 
-function openPostgres(url) {
-  const pool = require("postgres")(url);
+async function openPostgres(url) {
+  const { default: postgres } = await import(require.resolve("postgres")); // It is an ES module, and import ignores NODE_PATH.
+  const pool = postgres(url);
   return (sql, values) => pool.unsafe(sql, values, { prepare: true }); // Its template strings are prepared too.
 }
 
@@ -29,10 +30,13 @@ async function askForever(role, user, users, period, phase, query, sql) {
   }
 }
 
-const [driver, rate, users, ...words] = process.argv.slice(2);
-while (words.length > 0) {
-  const [role, sql, url] = words.splice(0, 3);
-  const query = { pg: openPg, postgres: openPostgres }[driver](url);
-  const phase = Math.random();
-  for (let user = 0; user < users; user++) askForever(role, user, Number(users), users / rate, phase + user / rate, query, sql);
+async function main([driver, rate, users, ...words]) {
+  while (words.length > 0) {
+    const [role, sql, url] = words.splice(0, 3);
+    const query = await { pg: openPg, postgres: openPostgres }[driver](url);
+    const phase = Math.random();
+    for (let user = 0; user < users; user++) askForever(role, user, Number(users), users / rate, phase + user / rate, query, sql);
+  }
 }
+
+main(process.argv.slice(2));
