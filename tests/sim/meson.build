@@ -31,6 +31,8 @@ test('recovered_in_a_switch', sim, args: ['--seeds', '1', '--seed', '42005466', 
 test('by_hand_in_a_switch', sim, args: ['--seeds', '1', '--seed', '9301101', '--upgrade'], suite: 'sim')
 # Somebody replaces the keeper's data directory just before `ttorch upgrade back --accept-loss`.
 test('replaced_before_a_switch', sim, args: ['--seeds', '1', '--seed', '9304995', '--upgrade'], suite: 'sim')
+# With `async`, the guard of a replaced primary stays frozen until the cluster has changed its version.
+test('frozen_guard_in_a_switch', sim, args: ['--seeds', '1', '--seed', '1799407091201651', '--time'], suite: 'sim')
 # The next switch begins before a slow primary has admitted its clients again.
 test('switch_after_switch', sim, args: ['--seeds', '1', '--seed', '18355', '--time'], suite: 'sim')
 # With `strict`, the last standby of the rule diverges while the other one waits for its reclone.

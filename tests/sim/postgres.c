@@ -678,16 +678,26 @@ void postgres_arm(struct world *world, unsigned member, const struct action *act
         return;
     postgres->guard_epoch = action->arm.epoch;
     postgres->guard_deadline = deadline;
+    postgres->armed_at = local_time(world, member);
     nsec at = true_time(world, member, deadline);
     world->timers[member][TIMER_GUARD] = at == NSEC_NEVER ? at : at + draw(world, GUARD_DELAY);
     facts_changed(world, member);
+}
+
+/* The daemon that has set the deadline kills PostgreSQL if the guard is silent then (guard/client.c). Only `async`
+ * needs that. The other runs go without, to show that they lose no commit when nobody kills. */
+static bool daemon_kills_instead(const struct world *world, unsigned member) {
+    const struct modelled_member *self = &world->members[member];
+    return world->topology.settings.durability == DURABILITY_ASYNC && daemon_runs(world, member) &&
+           self->core.started_at <= self->postgres.armed_at;
 }
 
 void postgres_guard(struct world *world, unsigned member) {
     struct modelled_postgres *postgres = postgres_of(world, member);
     if (postgres->server == SERVER_DOWN || postgres->guard_deadline == NSEC_NEVER)
         return;
-    if (postgres->guard_frozen > 0 || local_time(world, member) < postgres->guard_deadline) {
+    if ((postgres->guard_frozen > 0 && !daemon_kills_instead(world, member)) ||
+        local_time(world, member) < postgres->guard_deadline) {
         nsec at = true_time(world, member, postgres->guard_deadline);
         world->timers[member][TIMER_GUARD] = (at > world->now ? at : world->now + msec(5)) + draw(world, GUARD_DELAY);
         return;

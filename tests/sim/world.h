@@ -302,6 +302,7 @@ struct modelled_postgres {
     /* the guard */
     uint32_t guard_epoch;
     nsec guard_deadline; /* on the member's clock */
+    nsec armed_at;       /* when a daemon last set it, on the same clock */
     unsigned guard_frozen;
     unsigned frozen;
     nsec frozen_since;
