@@ -1,7 +1,6 @@
 #include "client/moment.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/stat.h>

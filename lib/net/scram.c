@@ -2,7 +2,6 @@
 
 #include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -1,6 +1,5 @@
 #include "postgres/files/conf_line.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <strings.h>
 

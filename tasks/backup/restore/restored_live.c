@@ -11,7 +11,6 @@
 #include "tasks/backup/restore/watcher.h"
 #include <errno.h>
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>

@@ -1,7 +1,6 @@
 #include "tasks/backup/tasks/backup_run.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
