@@ -11,11 +11,12 @@
 #include "base/priority.h"
 #include "base/sparse.h"
 #include "base/str.h"
+#include "guard/process.h"
 #include "pgctl/settings/altered.h"
 #include "pgctl/state/internal.h"
 
-#define BEHIND_MS \
-    20 /* the thread hears the guard's news at the same time: if it says nothing for longer, it waits for a disk */
+#define BEHIND_MS 20  /* the thread hears the guard's news too: if it says nothing for longer, it waits for a disk */
+#define SILENT_MS 300 /* after so long without facts, the kernel is asked whether the thread waits for a disk */
 
 /* ---- what the two loops send each other ---- */
 
@@ -60,6 +61,7 @@ struct item {
         struct {
             struct facts facts;
             struct guard_state guard; /* as the thread knew it then */
+            struct disk disk;
         } seen;
         struct operation_result result;
         struct {
@@ -109,7 +111,6 @@ static struct item *item_new(enum item_kind kind) {
 
 struct pgctl_thread {
     /* the caller's side */
-    uv_loop_t *loop;
     struct pgctl_callbacks callbacks;
     pgctl_failed *failed;
     void *user;
@@ -117,6 +118,8 @@ struct pgctl_thread {
     struct guard_state lease;
     struct facts facts; /* as the thread told them last */
     struct guard_state seen;
+    struct disk disk; /* of the WAL */
+    nsec strained_at; /* the thread was last seen to wait while that disk finished writes */
     bool facts_known;
     bool told_behind; /* the last facts were not those of the thread, because it waits for a disk */
     char unfenced[REASON_MAX_LENGTH + 1];
@@ -128,6 +131,7 @@ struct pgctl_thread {
 
     struct mailbox orders, news;
     pthread_t thread;
+    pid_t task; /* the kernel's id of the thread, which sets it before its first news */
 
     /* the thread's side */
     uv_loop_t own_loop;
@@ -143,8 +147,10 @@ static void on_facts(void *user, const struct facts *facts) {
     struct pgctl_thread *thread = user;
     struct item *item = item_new(ITEM_FACTS);
     item->seen.facts = *facts;
-    if (thread->pgctl != NULL)
+    if (thread->pgctl != NULL) {
         item->seen.guard = thread->pgctl->guard_state;
+        memcpy(item->seen.disk.counters, thread->pgctl->probe.disk.counters, sizeof item->seen.disk.counters);
+    }
     mailbox_put(&thread->news, item);
 }
 
@@ -241,6 +247,7 @@ static void *run(void *user) {
     struct pgctl_thread *thread = user;
     struct error error;
     priority_raise();
+    thread->task = gettid();
     if (pgctl_open(&thread->pgctl, &thread->own_loop, thread->config, thread->guard_program, thread->daemon, &callbacks,
                    thread, &error) == FAILED) {
         thread->pgctl = NULL;
@@ -261,8 +268,19 @@ static bool is_behind(const struct pgctl_thread *thread) {
     return now->exits > seen->exits || (now->server == GUARD_KILLING && seen->server == GUARD_RUNNING);
 }
 
+/* A busy disk can block the thread, which then cannot tell that the disk works. The first look only counts. */
+static nsec find_strain(struct pgctl_thread *thread) {
+    struct process task;
+    bool has_counted = thread->disk.writes != 0;
+    if (time_now() > thread->facts.seen_at + msec(SILENT_MS) && process_look(&task, thread->task) == OK &&
+        task.state == 'D' && disk_wrote(&thread->disk) && has_counted)
+        thread->strained_at = time_now();
+    return thread->strained_at > thread->facts.strained_at ? thread->strained_at : thread->facts.strained_at;
+}
+
 static void tell_facts(struct pgctl_thread *thread) {
     struct facts facts = thread->facts;
+    facts.strained_at = find_strain(thread);
     if (thread->told_behind) {
         facts_forget_inside(&facts);
         facts.server = thread->lease.server == GUARD_DOWN ? SERVER_DOWN : SERVER_STOPPING;
@@ -344,6 +362,7 @@ static void take(struct pgctl_thread *thread, const struct item *item) {
     case ITEM_FACTS:
         thread->facts = item->seen.facts;
         thread->seen = item->seen.guard;
+        thread->disk = item->seen.disk;
         thread->facts_known = true;
         thread->told_behind = thread->told_behind && is_behind(thread);
         if (thread->facts.guard && !thread->lease.connected)
@@ -472,25 +491,25 @@ void pgctl_thread_close(struct pgctl_thread *thread, bool keep, void (*closed)(v
     guard_close(thread->guard, true, on_guard_closed, thread);
 }
 
-static status open_lease(struct pgctl_thread *thread, const struct config *config, struct error *error) {
+static status open_lease(struct pgctl_thread *thread, uv_loop_t *loop, const struct config *config,
+                         struct error *error) {
     char socket_path[GUARD_SOCKET_PATH_MAX + 1];
     const struct guard_config guard = {
         .daemon = thread->daemon, .socket_path = socket_path, .data_directory = "", .log_file = "", .fences = true};
     if (pgctl_guard_socket(socket_path, sizeof socket_path, config, error) == FAILED)
         return FAILED;
-    return guard_open(&thread->guard, thread->loop, &guard, on_lease, thread, error);
+    return guard_open(&thread->guard, loop, &guard, on_lease, thread, error);
 }
 
 status pgctl_thread_open(struct pgctl_thread **ret_thread, uv_loop_t *loop, const struct config *config,
                          const char *guard_program, const struct pgctl_callbacks *callbacks, pgctl_failed *failed,
                          void *user, struct error *error) {
     struct pgctl_thread *thread = memory_zeroed(sizeof *thread);
-    thread->loop = loop;
     thread->callbacks = *callbacks;
     thread->failed = failed;
     thread->user = user;
     thread->daemon = (uint64_t)getpid() << 32 ^ time_now() ^ 1;
-    if (open_lease(thread, config, error) == FAILED) {
+    if (open_lease(thread, loop, config, error) == FAILED) {
         free(thread);
         return FAILED;
     }

@@ -1,4 +1,6 @@
 """Slow is not dead: no work costs a healthy primary its place, however long its disk lets commits wait."""
+import os
+import subprocess
 import time
 
 import pytest
@@ -27,6 +29,30 @@ def test_a_busy_primary_stays(hosts, load, slow_ms):
     hosts.wait(work.has_ended, 60, "the work ends")
     primary.query("DROP TABLE IF EXISTS load, load_copy")
     assert not work.errors
+    assert (hosts.primary(), hosts.epoch()) == (primary, epoch)
+
+
+def test_a_busy_disk_blocks_the_daemon_too(hosts):
+    """With the attribute D, mkdir keeps the directory locked until the disk has caught up. ttorchd lists that directory."""
+    primary, epoch = hosts.primary(), hosts.epoch()
+    disk = primary.postgres_disk
+    wal = next(disk.at.rglob("pg_wal"))
+    subprocess.run(["chattr", "+D", wal], check=True)
+    disk.tell("slow 700")
+    try:
+        for number in range(2):
+            with (disk.at / "bulk").open("wb") as bulk:
+                bulk.write(bytes(12 << 20))
+                bulk.flush()
+                os.posix_fadvise(bulk.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)  # begins to write it
+            (wal / f"locks{number}").mkdir()
+    finally:
+        disk.tell("well")
+        subprocess.run(["chattr", "-D", wal], check=True)
+    for made in wal.glob("locks*"):
+        made.rmdir()
+    (disk.at / "bulk").unlink()
+    hosts.wait_writes()
     assert (hosts.primary(), hosts.epoch()) == (primary, epoch)
 
 
