@@ -268,7 +268,8 @@ static bool is_behind(const struct pgctl_thread *thread) {
     return now->exits > seen->exits || (now->server == GUARD_KILLING && seen->server == GUARD_RUNNING);
 }
 
-/* A busy disk can block the thread, which then cannot tell that the disk works. The first look only counts. */
+/* If a busy disk blocks pgctl's thread, the caller's loop checks in its place whether the disk finishes writes. The
+ * first reading of the disk's counter only serves as the baseline. */
 static nsec find_strain(struct pgctl_thread *thread) {
     struct process task;
     bool has_counted = thread->disk.writes != 0;

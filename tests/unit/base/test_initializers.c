@@ -12,7 +12,7 @@ union body {
     unsigned char large[256];
 };
 
-/* The second round finds the bytes of the first in the same place. */
+/* The first round fills the variable's memory, so the second round fails unless the initializer clears it. */
 static void test_an_initializer_zeroes_the_rest_of_a_union(void **state) {
     (void)state;
     static const unsigned char zeros[256];

@@ -1,4 +1,4 @@
-/* When the router asks the server for the state of a kept session, which is the first step of a move. */
+/* Before the router moves a kept session, it asks the server for the session's state. These tests check when. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -48,7 +48,7 @@ static void urge_becomes(enum urge urge) {
     kept_continue(session);
 }
 
-/* This answer lacks the state, so the session stays. */
+/* The server answers without any state, so the router cannot move the session. */
 static void server_answers(void) {
     for (unsigned i = 0; i < session->kept->answer.awaited; i++)
         message_add(&session->kept->upstream.in, 'Z', "c", 'I');
