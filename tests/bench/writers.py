@@ -83,6 +83,12 @@ class Writer:
                 if line.ready and line.row is None:
                     line.send(self.rows, now)
 
+    def take_refusal(self, line):
+        """The server of that line is a standby, so the writer tries the next one."""
+        line.row = None
+        if self.favourite is line:
+            self.favourite = self.lines[(self.lines.index(line) + 1) % len(self.lines)]
+
 
 class Writers(Clients):
     def __init__(self, servers, writers=4, rate=100, calm_turns=1):
@@ -176,9 +182,7 @@ class Writers(Clients):
             if state == psycopg2.extensions.POLL_OK:
                 self._answered(writer, line)
         except psycopg2.errors.ReadOnlySqlTransaction:
-            line.row = None
-            if writer.favourite is line:  # it is a standby now
-                writer.favourite = next(other for other in writer.lines if other is not line)
+            writer.take_refusal(line)
         except psycopg2.Error:
             self.failed += line.row is not None
             line.close(time.monotonic())
