@@ -115,21 +115,24 @@ def test_the_plan_for_14_databases_fits_on_a_screen(make_upgrading):  # noqa: F8
     assert len(list(place.iterdir())) == 1
 
 
-@pytest.mark.parametrize(("old", "new"), [(14, 15), (14, 18), (18, 19)])
-def test_the_restore_accepts_what_pg_upgrade_accepts(make_upgrading, old, new):  # noqa: F811
-    cluster = make_upgrading(1, old=old, new=new)
+def check_the_restore_accepts(cluster):
     member = cluster["m1"]
     member.query(WARNED + """;
         CREATE ROLE app PASSWORD 'secret'; GRANT pg_monitor TO app; CREATE TYPE mood AS ENUM ('calm');
         CREATE EXTENSION pg_stat_statements VERSION '1.8'; CREATE EXTENSION hstore; CREATE TABLE tags (pairs hstore);
         SELECT lo_create(7); COMMENT ON LARGE OBJECT 7 IS 'seven'; GRANT SELECT ON LARGE OBJECT 7 TO app;
         CREATE PUBLICATION mine FOR TABLE journal; ANALYZE""")
-    if old >= 18:
+    if member.major() >= 18:
         member.query("ALTER TABLE notes ADD CHECK (n > 0) NOT ENFORCED, ADD CONSTRAINT given NOT NULL n NOT VALID")
         assert "ALTER TABLE public.notes VALIDATE CONSTRAINT given;" in refusal(cluster)
         member.query("ALTER TABLE notes VALIDATE CONSTRAINT given")
     member.query("ALTER DATABASE template1 SET default_transaction_read_only = on")
-    cluster.upgrade(new, "--check")
+    cluster.upgrade(cluster.new, "--check")
+
+
+@pytest.mark.parametrize("new", [15, 18])
+def test_the_restore_accepts_what_pg_upgrade_accepts(make_upgrading, new):  # noqa: F811
+    check_the_restore_accepts(make_upgrading(1, old=14, new=new))
 
 
 @pytest.mark.limit(480)

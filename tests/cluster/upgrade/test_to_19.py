@@ -2,6 +2,7 @@
 import pytest
 
 from test_backups_across_versions import await_backup, listed
+from test_conversion_long import check_the_restore_accepts
 from test_newer_versions import since
 from upgrading import make_upgrading  # noqa: F401
 
@@ -73,3 +74,7 @@ def test_in_place_after_the_removal_of_radius(make_upgrading):  # noqa: F811
     cluster.upgrade(19, "--in-place")
     cluster.wait_major(19)
     assert read_lock_limits(cluster) == {"128"}
+
+
+def test_the_restore_accepts_what_pg_upgrade_accepts(make_upgrading):  # noqa: F811
+    check_the_restore_accepts(make_upgrading(1, old=18, new=19))
