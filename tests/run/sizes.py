@@ -124,7 +124,7 @@ def list_groups(size, fresh_seed, postgres=""):
         on_any_version = tuple(dict.fromkeys(path for group in chosen if group.postgres and group.kind == "cluster"
                                              for path in group.chosen))
         groups += [*(Group("cluster", on_any_version, postgres=version) for version in ("14", "15", "16", "17", "18", "19")),
-                   Group("cluster", ("tests/cluster/upgrade/test_to_19.py",), postgres="19"),
+                   Group("cluster", ("tests/cluster/upgrade/test_to_19.py",), for_release=True, postgres="19"),
                    Group("cluster", on_any_version, sanitize=True), Group("cluster", production=True),
                    Group("cluster", names=("test_daemon", "/router/"), threads=True),
                    *(Group("hosts", debian=debian, for_release=True, compiles_packages=True) for debian in ("bookworm", "trixie")),
