@@ -340,7 +340,7 @@ static bool ask_for_a_choice(const struct core *core, uint32_t doubted, struct c
                    core_member_name(core, doubted));
 }
 
-/* The chosen member can stream the WAL that it lacks from `source`. */
+/* The chosen member can stream the WAL that it lacks from `source`, if that has not removed it. */
 static bool can_fetch(const struct core *core, uint32_t source, const struct choice *choice) {
     return source != 0 && choice->ruling.base.timeline >= proof_first_clear_timeline(&core->topology) &&
            position_is_prefix(&core->topology, choice->ruling.base, core_observation(core, source)->position);
@@ -350,14 +350,15 @@ static bool explain_lack(const struct core *core, struct choice *choice) {
     uint32_t source = find_source(core, choice->bid.skipped, is_eligible);
     if (source == 0)
         return ask_for_a_choice(core, choice->ruling.other, choice);
-    choice->is_beyond_us = !can_fetch(core, source, choice);
+    const char *name = core_member_name(core, choice->bid.member), *ahead = core_member_name(core, source);
+    bool has_diverged = !can_fetch(core, source, choice);
+    choice->is_beyond_us = has_diverged || choice->ruling.base.lsn < core_observation(core, source)->oldest_lsn;
+    if (!choice->is_beyond_us)
+        return not_yet(choice, FETCHES, name, ahead);
     return not_yet(
         choice,
-        !choice->is_beyond_us
-            ? FETCHES
-            : "%s has diverged from %s, which has more WAL but cannot become primary; choose one of them with "
-              "\"ttorch failover --to\"",
-        core_member_name(core, choice->bid.member), core_member_name(core, source));
+        "%s %s %s, which has more WAL but cannot become primary; choose one of them with \"ttorch failover --to\"",
+        name, has_diverged ? "has diverged from" : "is too far behind to stream from", ahead);
 }
 
 /* Returns true if the gate has passed the member. Otherwise it says why not. */

@@ -660,6 +660,12 @@ static void m3_fetches(bool is_barred) {
 static void m3_fetches_from_an_unfit_m2(void) { m3_fetches(false); }
 static void m3_fetches_from_a_barred_m2(void) { m3_fetches(true); }
 
+static void m3_has_removed_the_wal_that_m2_lacks(void) {
+    m3_has_more_and_sorts_otherwise();
+    says[3].oldest_lsn = says[2].position.lsn + 1;
+    member_is_heard(3);
+}
+
 static void test_it_knows_when_waiting_does_not_help(void **state) {
     static const struct {
         void (*happens)(void);
@@ -667,6 +673,7 @@ static void test_it_knows_when_waiting_does_not_help(void **state) {
     } rows[] = {{both_sort_otherwise, true},
                 {m3_fetches_from_a_barred_m2, false},
                 {m3_has_more_and_sorts_otherwise, false},
+                {m3_has_removed_the_wal_that_m2_lacks, true},
                 {m3_has_more_and_lacks_a_library, false},
                 {only_m2_answers, false}};
     (void)state;
@@ -691,6 +698,9 @@ static void test_why_nobody_is_chosen(void **state) {
          "no primary yet: m2 could not serve all clients; waiting up to 5 s for another standby to fetch its WAL"},
         {m3_fetches_from_a_barred_m2,
          "no primary yet: m3 is fetching missing WAL from m2, which cannot become primary"},
+        {m3_has_removed_the_wal_that_m2_lacks,
+         "no primary yet: m2 is too far behind to stream from m3, which has more WAL but cannot become primary; "
+         "choose one of them with \"ttorch failover --to\""},
         {a_smaller_one_is_accepted, "no primary yet: failover to m2 would lose 1.0 kB of WAL, and an operator accepted "
                                     "at most 999 bytes; see \"ttorch failover\""},
         {some_bytes_are_accepted, "no primary yet: failover to m2 would lose an unknown amount of WAL, and an operator "
