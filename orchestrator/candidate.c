@@ -340,7 +340,7 @@ static bool ask_for_a_choice(const struct core *core, uint32_t doubted, struct c
                    core_member_name(core, doubted));
 }
 
-/* The chosen member can stream the WAL that it lacks from `source`, if that has not removed it. */
+/* The chosen member's WAL is a prefix of the WAL of `source`. This does not check that `source` still has the rest. */
 static bool can_fetch(const struct core *core, uint32_t source, const struct choice *choice) {
     return source != 0 && choice->ruling.base.timeline >= proof_first_clear_timeline(&core->topology) &&
            position_is_prefix(&core->topology, choice->ruling.base, core_observation(core, source)->position);
