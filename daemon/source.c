@@ -5,11 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "base/log.h"
 #include "base/names.h"
-#include "base/str.h"
-#include "model/follow/source.h"
 #include "orchestrator/follow/follower.h"
 #include "worker/worker.h"
 

@@ -113,21 +113,14 @@ static void add_own_word(Routes *routes, const Routes *own) {
 
 static bool is_isolated(const struct news *news) { return news->number != 0 && news->routes.isolated; }
 
-static const RouteServer *find_server(const Routes *routes, const char *name) {
-    for (const RouteServer *server = routes->servers; server < routes->servers + routes->servers_count; server++)
-        if (strcmp(server->name, name) == 0)
-            return server;
-    return NULL;
-}
-
 /* The last news from beyond a link that is cut still seem fresh for a while, and never say that data has become too
  * old. So an isolated member decides on its own server. It also decides on the other servers of its site, such as
  * observers, unless a member there has contact with the majority. */
 static void add_isolated_word(const struct merge *merge, RouteServer *server) {
     bool is_told = false, reads = false, has_contact = false;
     EACH_NEWS_AT(merge) {
-        const RouteServer *own = at->number != 0 ? find_server(&at->routes, at->routes.member) : NULL;
-        const RouteServer *told = own != NULL ? find_server(&at->routes, server->name) : NULL;
+        const RouteServer *own = at->number != 0 ? routes_server(&at->routes, at->routes.member) : NULL;
+        const RouteServer *told = own != NULL ? routes_server(&at->routes, server->name) : NULL;
         if (told == NULL || at->routes.cluster_id != merge->routes.cluster_id || strcmp(told->site, own->site) != 0)
             continue;
         if (is_isolated(at) && told == own) {

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/common/cli.h"
 #include "client/cluster_status.h"
 #include "client/moment.h"
 #include "client/text.h"

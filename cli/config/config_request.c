@@ -3,7 +3,6 @@
 #include <sys/random.h>
 
 #include "base/str.h"
-#include "cli/common/cli.h"
 #include "cli/config/config_sections.h"
 #include "client/config_draft.h"
 

@@ -360,7 +360,7 @@ static status fill_from_router(struct command_line *line, const struct router_st
     const struct router_forms forms = router_files_forms(state);
     const Routes *routes = &state->routes;
     AS_USER(line->caller); /* as in check_variables */
-    const RouteServer *named = given.member != NULL ? local_router_server(routes, given.member) : NULL;
+    const RouteServer *named = given.member != NULL ? routes_server(routes, given.member) : NULL;
     if (psql_variables_check_router(routes, &forms, error) != OK)
         return FAILED;
     bool has_replica = false;
@@ -389,7 +389,7 @@ static status make_command_for_router(struct command_line *line, struct error *e
     bool runs;
     if (local_router_read_routes(&state, &runs, error) == FAILED)
         return FAILED;
-    if (assign_names(given.member != NULL && local_router_server(&state.routes, given.member) != NULL, error) != OK)
+    if (assign_names(given.member != NULL && routes_server(&state.routes, given.member) != NULL, error) != OK)
         return FAILED;
     if (!runs && given.member == NULL)
         return local_router_refuse_stopped(error);

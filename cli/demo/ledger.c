@@ -354,7 +354,7 @@ status ledger_create(const char *conninfo, const char *password, struct error *e
     return result != NULL ? OK : FAILED;
 }
 
-static int compare_numbers(const void *left, const void *right) {
+int ledger_compare_numbers(const void *left, const void *right) {
     uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
     return (a > b) - (a < b);
 }
@@ -371,7 +371,7 @@ status ledger_count_lost(const char *conninfo, const struct ledger_ack *acks, si
     for (size_t i = 0; i < kept_count; i++)
         kept[i] = row_number(rows, (int)i, ONLY_COLUMN);
     for (size_t i = 0; i < count; i++)
-        if (!bsearch(&acks[i].number, kept, kept_count, sizeof *kept, compare_numbers))
+        if (!bsearch(&acks[i].number, kept, kept_count, sizeof *kept, ledger_compare_numbers))
             lost++;
     *ret_lost = lost;
     return OK;

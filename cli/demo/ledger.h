@@ -30,6 +30,7 @@ void ledger_stop(struct ledger *ledger); /* NULL is fine */
 size_t ledger_acks(struct ledger *ledger, struct ledger_ack **ret_acks);
 /* The newest one, and how many there are: 0 = none, `*ret_ack` untouched. */
 size_t ledger_newest(struct ledger *ledger, struct ledger_ack *ret_ack);
+int ledger_compare_numbers(const void *left, const void *right); /* of uint64_t, for qsort and bsearch */
 
 /* Of `acks`, how many are not on the member of `conninfo`: rows lost. Blocks, at most some seconds. */
 status ledger_count_lost(const char *conninfo, const struct ledger_ack *acks, size_t count, size_t *ret_lost,

@@ -22,16 +22,11 @@ struct gap acks_longest_gap(const struct ledger_ack *acks, size_t count, nsec fr
     return longer_gap(longest, (struct gap){before, until > before ? until : before});
 }
 
-static int compare_times(const void *left, const void *right) {
-    uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
-    return (a > b) - (a < b);
-}
-
 uint64_t rounds_outage_median(const struct demo_round *rounds, unsigned count) {
     uint64_t outages[ROUNDS_MAX];
     for (unsigned i = 0; i < count; i++)
         outages[i] = rounds[i].outage_ms;
-    qsort(outages, count, sizeof *outages, compare_times);
+    qsort(outages, count, sizeof *outages, ledger_compare_numbers);
     return count > 0 ? outages[count / 2] : 0;
 }
 
@@ -90,7 +85,7 @@ static struct latencies latencies_of(const struct ledger_ack *acks, size_t count
     auto_free nsec *sorted = memory_resize(NULL, count, sizeof *sorted);
     for (size_t i = 0; i < count; i++)
         sorted[i] = latency(&acks[i]);
-    qsort(sorted, count, sizeof *sorted, compare_times);
+    qsort(sorted, count, sizeof *sorted, ledger_compare_numbers);
     return (struct latencies){sorted[count / 2], sorted[count * 99 / 100], sorted[count - 1]};
 }
 

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "cli/common/checkup.h"
-#include "cli/common/cli.h"
 #include "cli/common/job.h"
 #include "cli/common/plan.h"
 #include "cli/operate/restart.h"

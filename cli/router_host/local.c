@@ -66,15 +66,8 @@ status local_router_read_routes(struct router_state *ret_state, bool *ret_runs, 
                      : local_router_refuse_stopped(error);
 }
 
-const RouteServer *local_router_server(const Routes *routes, const char *name) {
-    for (const RouteServer *server = routes->servers; server < routes->servers + routes->servers_count; server++)
-        if (strcmp(server->name, name) == 0)
-            return server;
-    return NULL;
-}
-
 const RouteServer *local_router_primary(const Routes *routes) {
-    return routes->sealed ? NULL : local_router_server(routes, routes->primary);
+    return routes->sealed ? NULL : routes_server(routes, routes->primary);
 }
 
 void local_router_print_urls(FILE *out, const struct router_state *state) {

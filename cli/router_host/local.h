@@ -13,8 +13,6 @@ status local_router_read(struct router_state *ret_state, bool *ret_runs, struct 
 status local_router_read_routes(struct router_state *ret_state, bool *ret_runs, struct error *error) must_check;
 /* Reports that the router does not run, and how to start it. */
 status local_router_refuse_stopped(struct error *error);
-/* Returns NULL if the routes have no server of that name. */
-const RouteServer *local_router_server(const Routes *routes, const char *name);
 /* Returns NULL while there is no primary. */
 const RouteServer *local_router_primary(const Routes *routes);
 /* Prints the URLs for writes and for reads. */

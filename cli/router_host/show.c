@@ -44,7 +44,7 @@ static bool gets_reads(const Routes *routes, const RouteServer *server, const ch
 }
 
 static void add_row(struct table *table, const struct router_state *state, const char *member) {
-    const RouteServer *server = local_router_server(&state->routes, member);
+    const RouteServer *server = routes_server(&state->routes, member);
     bool writes = gets_writes(&state->routes, server), reads = gets_reads(&state->routes, server, state->report.site);
     const char *news = describe_news(state, member);
     char place[HOST_PLACE_MAX] = "";
@@ -63,7 +63,7 @@ static void print_members(FILE *out, const struct router_state *state, bool colo
     for (unsigned i = 0; i < routes->servers_count; i++)
         add_row(table, state, routes->servers[i].name);
     for (unsigned i = 0; i < routes->sources_count; i++)
-        if (local_router_server(routes, routes->sources[i].name) == NULL)
+        if (routes_server(routes, routes->sources[i].name) == NULL)
             add_row(table, state, routes->sources[i].name);
     table_print(table, out, colours);
 }

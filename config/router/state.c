@@ -10,7 +10,6 @@
 #include "base/file.h"
 #include "base/names.h"
 #include "base/str.h"
-#include "net/routes.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
 

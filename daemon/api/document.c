@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/api/requests.h"
 #include "daemon/publish/json.h"
 #include "model/document.h"
 #include "model/facts.h"

@@ -1,6 +1,5 @@
 #include "daemon/api/failovers.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

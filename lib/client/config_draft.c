@@ -1,7 +1,6 @@
 #include "client/config_draft.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <sys/random.h>
 
 #include "base/str.h"

@@ -155,3 +155,10 @@ const char *routes_describe_moves(const uint32_t *obstacles, char ret_text[stati
     }
     return ret_text;
 }
+
+const RouteServer *routes_server(const Routes *routes, const char *name) {
+    for (const RouteServer *server = routes->servers; server < routes->servers + routes->servers_count; server++)
+        if (strcmp(server->name, name) == 0)
+            return server;
+    return NULL;
+}

@@ -22,6 +22,8 @@ status route_sources_parse(RouteSource ret_sources[static ROUTE_SOURCES_MAX], un
  * Obstacle. Returns `ret_text`. */
 const char *routes_describe_moves(const uint32_t *obstacles, char ret_text[static MOVES_TEXT_MAX]);
 
+/* Returns NULL if the routes have no server of that name. */
+const RouteServer *routes_server(const Routes *routes, const char *name);
 /* Whether a router of this site prefers the server for readers. Without a site, "", it prefers none. */
 bool route_is_near(const RouteServer *server, const char *site);
 /* Whether the list has the host and the port of `wanted`. */

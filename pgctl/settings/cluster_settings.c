@@ -1,6 +1,5 @@
 #include "pgctl/settings/cluster_settings.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/file.h"
@@ -8,7 +7,6 @@
 #include "config/edit.h"
 #include "config/variable_values.h"
 #include "model/backup_options.h"
-#include "model/document.h"
 #include "postgres/files/conf_line.h"
 
 /* ---- archiving ---- */

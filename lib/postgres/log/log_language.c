@@ -2,7 +2,6 @@
 
 #include <langinfo.h>
 #include <libintl.h>
-#include <locale.h>
 #include <stdint.h>
 #include <stdlib.h>
 

@@ -5,7 +5,6 @@
 
 #include "base/file.h"
 #include "base/time.h"
-#include "client/cluster_status.h"
 #include "client/text.h"
 #include "client/waiter.h"
 #include "config/restore_lock.h"

@@ -9,7 +9,6 @@
 #include "base/file.h"
 #include "base/platform/layout.h"
 #include "base/str.h"
-#include "client/cluster_status.h"
 #include "client/waiter.h"
 #include "model/backup_access.h"
 #include "net/row.h"

@@ -20,7 +20,6 @@
 #include "model/backup_options.h"
 #include "model/backup_remedy.h"
 #include "net/sql.h"
-#include "postgres/files/wal_names.h"
 #include "postgres/programs/run.h"
 
 #define INFO_MAX      (256 << 20) /* each backup lists those that it refers to; unused memory costs nothing */

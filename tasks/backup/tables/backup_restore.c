@@ -17,7 +17,6 @@
 #include "tasks/backup/repository/backup_primary.h"
 #include "tasks/backup/restore/disks.h"
 #include "tasks/backup/restore/restore_order.h"
-#include "tasks/backup/restore/restored.h"
 #include "tasks/backup/restore/sandbox.h"
 #include "tasks/backup/restore/watcher.h"
 #include "tasks/backup/tables/backup_restore.sql.h"

@@ -13,7 +13,6 @@
 #include "base/process/fork.h"
 #include "base/str.h"
 #include "base/terminal.h"
-#include "client/cluster_status.h"
 #include "client/text.h"
 #include "client/waiter.h"
 #include "config/settings.h"

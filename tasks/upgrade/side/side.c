@@ -14,7 +14,6 @@
 #include "tasks/upgrade/side/clone.h"
 #include "tasks/upgrade/side/convert.h"
 #include "tasks/upgrade/side/replay.h"
-#include "tasks/upgrade/side/server.h"
 #include "tasks/upgrade/side/side.sql.h"
 #include "tasks/upgrade/side/tool.h"
 
