@@ -30,14 +30,23 @@ bool gate_primary_went_back(const struct core *core) {
     return core->topology.sealed && core->setback.seal == core->topology.seal_index;
 }
 
-/* A failover ignores a remote member while the standbys of the primary's site have every acknowledged commit. */
+/* The last epoch has left no rule, as a failed move does, so it has no commits. The rule's primary reaches its base. */
+static bool has_last_base(const struct core *core, const Rule *rule) {
+    const Topology *topology = &core->topology;
+    const Epoch *last = topology_epoch(topology, topology->epoch);
+    return last != NULL && rule_newest(topology)->epoch < last->epoch &&
+           gate_counts_for(core, 0, rule, rule->primary) &&
+           position_compare(gate_known_end(core_observation(core, rule->primary.member)), last->base) >= 0;
+}
+
+/* A failover ignores a remote member while the members of the primary's site have every acknowledged commit. */
 static bool is_asked(const struct core *core, const Member *member) {
     const Topology *topology = &core->topology;
     const Member *target = move_target(topology);
     if (!member_is_remote(topology, member) || planted(STRAY) || rules_name_site_of(topology, member))
         return true;
     for (const Rule *rule = topology->rules; rule < rules_end(core); rule++)
-        if (rule->needed == 0)
+        if (rule->needed == 0 && (core_observation(core, member->id)->doubted || !has_last_base(core, rule)))
             return true;
     return gate_accepted_failover(core) != NULL || gate_primary_went_back(core) ||
            (target != NULL && members_share_site(member, target));

@@ -282,6 +282,27 @@ static void test_the_old_site_takes_over_without_the_link_until_the_epoch_is_ope
     assert_string_equal(core.topology.site, "east");
 }
 
+/* The target's WAL holds no acknowledged commit, and nobody can stream it. An old primary that went back needs it. */
+static void test_an_old_primary_without_standbys_needs_no_wal_of_a_failed_move(void **state) {
+    (void)state;
+    for (unsigned went_back = 0; went_back < 2; went_back++) {
+        move_is_assigned();
+        replicated.topology.rules[0].needed = replicated.topology.rules[0].standbys_count = 0;
+        state_changes();
+        epoch_is_sealed();
+        for (uint32_t id = 5; id <= 6; id++) {
+            member_answers(id, (Position){5, 9000});
+            says[id].oldest_lsn = 8000;
+            member_is_heard(id);
+        }
+        member_answers(1, went_back ? (Position){4, 5000} : END);
+        member_answers(2, END);
+        member_answers(3, END);
+        time_passes(2100);
+        assert_int_equal(chosen() != 0, !went_back);
+    }
+}
+
 static void test_the_votes_follow_the_open_primary(void **state) {
     (void)state;
     move_is_assigned();
@@ -444,6 +465,7 @@ int main(void) {
         cmocka_unit_test(test_a_move_waits_for_a_slow_primary_without_standbys),
         cmocka_unit_test(test_a_move_without_its_target_ends_at_the_old_site),
         cmocka_unit_test(test_the_old_site_takes_over_without_the_link_until_the_epoch_is_open),
+        cmocka_unit_test(test_an_old_primary_without_standbys_needs_no_wal_of_a_failed_move),
         cmocka_unit_test(test_the_votes_follow_the_open_primary),
         cmocka_unit_test(test_a_voter_keeps_the_renewal_of_the_target),
         cmocka_unit_test(test_the_primary_continues_if_the_link_fails_before_its_stop),
