@@ -650,7 +650,6 @@ static status check_others(struct daemon *daemon, const struct consensus_status 
 static status check_recovery(struct daemon *daemon, const struct consensus_status *consensus,
                              const struct api_request *request, const struct error *of_others, struct error *error) {
     const struct facts *facts = &daemon->core.facts;
-    const Member *ahead = request->is_independent || consensus->is_independent ? NULL : membership_ahead(&daemon->core);
     if (mark_is_set(daemon->config, MARK_RELEASED))
         return error_set(
             error,
@@ -677,7 +676,7 @@ static status check_recovery(struct daemon *daemon, const struct consensus_statu
     if (facts->data != DATA_COMPLETE || facts->data_id == 0)
         return error_set(error,
                          "this member has no data of the cluster; run \"ttorch recover\" on a member that has it");
-    return ahead == NULL ? OK : error_set(error, "%s has more WAL; run \"ttorch recover\" there", ahead->name);
+    return request->is_independent || consensus->is_independent ? OK : survivors_check_ahead(daemon, error);
 }
 
 static void on_recover(struct daemon *daemon, const struct api_request *request, api_answer_callback *answer,

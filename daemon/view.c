@@ -78,13 +78,15 @@ static void add_start_problem(const struct core *core, struct consensus_status *
  * somebody with more WAL is heard. */
 static void advise_recovery(struct daemon *daemon, const struct recovery *plan, struct consensus_status *consensus) {
     const struct core *core = &daemon->core;
+    struct error ahead;
     if (consensus->has_diverged)
         return; /* that text has both remedies */
     if (consensus->stranded && mark_is_set(daemon->config, MARK_RELEASED))
         snprintf(consensus->waiting, sizeof consensus->waiting,
                  "the cluster is released; run \"ttorch release\" on this host too");
-    else if (consensus->stranded && (plan != NULL ? plan->state != RECOVERY_REFUSED
-                                                  : !view_cannot_start(core) && membership_ahead(core) == NULL))
+    else if (consensus->stranded &&
+             (plan != NULL ? plan->state != RECOVERY_REFUSED
+                           : !view_cannot_start(core) && survivors_check_ahead(daemon, &ahead) == OK))
         str_append(consensus->waiting, sizeof consensus->waiting,
                    "; if they are lost for good, run \"ttorch recover\" to continue without them");
 }

@@ -12,8 +12,8 @@ void membership_bootstrap(Command *ret_command);
 void membership_readmit(const Topology *topology, const Member *member, uint64_t raft_id, Command *ret_command);
 /* Goes on with `survivor` as the only voter, under a new id of the cluster. */
 void membership_recover(const Topology *topology, DataId survivor, uint64_t cluster_id, Command *ret_command);
-/* A member that is heard and has more WAL than this one: `ttorch recover` belongs there. NULL if there is none. */
-const Member *membership_ahead(const struct core *core);
+/* A member that is heard, and has more WAL than this one reports and than it has `on_disk`. NULL if there is none. */
+const Member *membership_ahead(const struct core *core, Position on_disk);
 
 /* ---- our own address ---- */
 

@@ -15,6 +15,7 @@
 #include "model/sites/rejoiners.h"
 #include "model/timelines.h"
 #include "orchestrator/data/unreplicated.h"
+#include "orchestrator/membership.h"
 #include "orchestrator/reconcile.h"
 #include "orchestrator/state/votes.h"
 #include "pgctl/host/datadir.h"
@@ -333,6 +334,21 @@ const struct recovery *survivors_plan(struct daemon *daemon) {
     return &recovery;
 }
 
+static Position own_end(const Survivor *own) { return own->fork.lsn != 0 ? own->fork : own->end; }
+
+status survivors_check_ahead(struct daemon *daemon, struct error *error) {
+    struct consensus_status consensus;
+    Survivor own;
+    make_report(daemon, &consensus, &own);
+    const Member *ahead = membership_ahead(&daemon->core, own_end(&own));
+    const struct peer *peer = ahead != NULL ? find_peer(daemon, ahead->name) : NULL;
+    if (peer == NULL || !peer->up)
+        return OK; /* it may have gone back to a snapshot since it was heard */
+    if (own.is_reading || own.has_majority)
+        return error_set(error, "this member has yet to compare its WAL with %s; run the command again", ahead->name);
+    return error_set(error, "%s has more WAL; run \"ttorch recover\" there", ahead->name);
+}
+
 status survivors_check_alone(struct daemon *daemon, bool compares_wal, struct error *error) {
     struct consensus_status consensus;
     Survivor own;
@@ -344,8 +360,8 @@ status survivors_check_alone(struct daemon *daemon, bool compares_wal, struct er
         if (heard->report.has_majority)
             return error_set(error, RECOVERY_HAS_MAJORITY, heard->name, daemon->config->member);
         bool may_continue = heard->report.reason[0] == '\0' && !peers_get(daemon->peers, i)->address.observer;
-        Position own_end = own.fork.lsn != 0 ? own.fork : own.end;
-        if (compares_wal && may_continue && !own.is_reading && position_compare(known_end(&heard->report), own_end) > 0)
+        if (compares_wal && may_continue && !own.is_reading &&
+            position_compare(known_end(&heard->report), own_end(&own)) > 0)
             return error_set(error, "%s has more WAL; run \"ttorch recover\" there", heard->name);
     }
     return OK;

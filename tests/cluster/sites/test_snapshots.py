@@ -1,4 +1,6 @@
 """Hosts that are reverted or cloned, drills, and recoveries that are taken back."""
+import os
+
 import pytest
 
 import api
@@ -177,6 +179,33 @@ def test_a_member_in_maintenance_is_recovered_if_it_has_the_most_wal(make_cluste
     assert f"{ahead} has more WAL" in behind.ttorch("recover", "--yes", check=False).stderr
     ahead.ttorch("recover", "--yes", timeout=90)
     assert rows(ahead) == ["last"]
+
+
+def own_row(member):
+    return next(row for row in member.status()["members"] if row["name"] == member.name)
+
+
+def test_a_primary_that_still_replays_is_recovered_with_the_wal_on_its_disk(make_cluster):
+    """Until its crash recovery ends, it reports no position. A pipe in place of a file holds that recovery."""
+    cluster = make_cluster(3, witness=True).bootstrap()
+    primary, (standby, lost) = cluster.primary(), cluster.standbys()
+    write(primary, "last", reaches=[standby])
+    power_off(lost, cluster.members[-1])
+    cluster.wait(lambda: (primary.status() or {}).get("stranded"), 40, "the primary misses the majority")
+    cluster.wait(lambda: own_row(primary)["lsn"], 20, "it runs as a standby")
+    origins = primary.pgdata / "pg_logical/replorigin_checkpoint"
+    saved = origins.rename(origins.with_name("saved"))
+    os.mkfifo(origins)
+    origins.chmod(0o666)
+    primary.kill_postgres()
+    cluster.wait(lambda: own_row(primary)["state"] == "starting", 20, "its PostgreSQL starts again")
+    advised = "ttorch recover" in primary.status()["waiting"]
+    assert (advised, api.post(primary.socket, "/v1/recover", {})) == (True, 202)
+    with open(origins, "r+b", buffering=0) as pipe:
+        pipe.write(saved.read_bytes())
+        saved.replace(origins)
+    cluster.wait(lambda: (primary.status() or {}).get("epoch", 0) > 100 and cluster.primary() is primary, 90, "it continues")
+    assert rows(primary) == ["last"]
 
 
 def test_a_promoted_relay_and_its_standby_do_not_both_give_way(make_sites):
