@@ -57,8 +57,12 @@ def test_the_primary_of_a_direct_client_is_left_out_with_an_alert(make_cluster):
     primary = cluster.bootstrap().primary()
     with contextlib.closing(psycopg2.connect(primary.conninfo())) as client:
         client.autocommit = True
-        client.cursor().execute("SELECT 1")  # as a pool does
-        cluster.wait(lambda: primary.status()["direct_clients"], 30, "the client is named")
+
+        def is_named():
+            """ttorch looks for clients after a write. This is one, and still a SELECT, like a pool's check."""
+            client.cursor().execute("SELECT txid_current()")
+            return primary.status()["direct_clients"]
+        cluster.wait(is_named, 30, "the client is named")
         primary.ttorch("config", "set", window(-1, minutes=62), "max_files_per_process=900", "--yes")
         cluster.wait(lambda: sent.exists() and f"has left out {primary}" in sent.read_text(encoding="utf-8"), 180, "the alert comes")
     assert cluster.primary() is primary and [each.query("SHOW max_files_per_process") for each in cluster.standbys()] == ["900"] * 2
