@@ -261,6 +261,8 @@ struct config {
  * FAILED if there was any. `config` is large: allocate it on the heap. `complain` can be NULL. */
 typedef void config_complaint(void *user, const char *line, const char *hint);
 status config_load(struct config *ret_config, const char *file, config_complaint *complain, void *user) must_check;
+/* Prints on stderr. */
+config_complaint config_print_complaint;
 /* The same for `ttorch`, which may be run by somebody who is not the daemon: looks at nothing beside the file (the
  * password file, PostgreSQL's programs; bin_directory is "" if it is not in the file). */
 status config_load_for_client(struct config *ret_config, const char *file, config_complaint *complain,

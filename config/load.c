@@ -281,3 +281,9 @@ void config_certificate_path(const struct config *config, char *buffer, size_t s
 void config_authority_path(const struct config *config, char *buffer, size_t size) {
     path_format(buffer, size, "%s/ca.keys", config->data_directory);
 }
+
+void config_print_complaint(not_used void *user, const char *line, const char *hint) {
+    fprintf(stderr, "%s\n", line);
+    if (hint[0] != '\0')
+        fprintf(stderr, "hint: %s\n", hint);
+}

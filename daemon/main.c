@@ -226,12 +226,6 @@ static const struct option options[] = {
     {"--version", OPTION_FLAG, NULL, "print the version of this program", &given.version},
     {0}};
 
-static void complain(not_used void *user, const char *line, const char *hint) {
-    fprintf(stderr, "%s\n", line);
-    if (hint[0] != '\0')
-        fprintf(stderr, "hint: %s\n", hint);
-}
-
 static void ignore(void *user, const char *line, const char *hint) { (void)user, (void)line, (void)hint; }
 
 /* Workers run in another directory. Links are not resolved, because they can get a new target before a reload. */
@@ -254,7 +248,7 @@ static void leave_directory(void) {
 }
 
 static int fail(const struct error *error, int exit_status) {
-    complain(NULL, STR_FORMAT("ttorchd: %s", error->text), error->hint);
+    config_print_complaint(NULL, STR_FORMAT("ttorchd: %s", error->text), error->hint);
     return exit_status;
 }
 
@@ -275,7 +269,7 @@ static int check(struct config *config) {
     leave_directory();
     if (check_as_user(given.config, &error) != OK)
         return fail(&error, 1);
-    if (config_load(config, given.config, complain, NULL) != OK)
+    if (config_load(config, given.config, config_print_complaint, NULL) != OK)
         return 1;
     if (variables_in_container() && check_container(config, &error) != OK)
         return fail(&error, 1);
@@ -294,13 +288,13 @@ static int run_daemon(void) {
         return fail(&error, EX_CONFIG);
     struct config *config = memory_zeroed(sizeof *config);
     if (privilege_is_dropped()) {
-        (void)!config_load(config, given.config, complain, NULL);
+        (void)!config_load(config, given.config, config_print_complaint, NULL);
         free(config);
         (void)error_set_hint(&error, "Start it as that user, for example with: runuser -u " LAYOUT_USER " -- ttorchd",
                              "ttorchd does not run as root with PostgreSQL, or with files of another user");
         return fail(&error, EX_CONFIG);
     }
-    if (config_load(config, given.config, complain, NULL) == OK &&
+    if (config_load(config, given.config, config_print_complaint, NULL) == OK &&
         (!former_set_files_aside(config) || config_load(config, given.config, ignore, NULL) == OK))
         return daemon_run(config, false);
     if (!variables_in_container() && last_good_load(config, given.config) == OK)
@@ -318,7 +312,7 @@ static int enter_container(struct config *config) {
     bool is_read = config_load_for_client(config, given.config, ignore, NULL) == OK;
     if (is_read && volume_take(config, &error) != OK)
         return fail(&error, EX_CONFIG);
-    if (config_load(config, given.config, complain, NULL) != OK)
+    if (config_load(config, given.config, config_print_complaint, NULL) != OK)
         return EX_CONFIG;
     if (check_container(config, &error) != OK || volume_claim(config, &error) != OK)
         return fail(&error, EX_CONFIG);
@@ -337,7 +331,7 @@ static int run(void) {
         return 0;
     }
     signal(SIGPIPE, SIG_IGN); /* a connection that breaks is an error to handle, not a signal to die of */
-    variables_tell_ignored(complain, NULL);
+    variables_tell_ignored(config_print_complaint, NULL);
     auto_free struct config *config = memory_zeroed(sizeof *config);
     int exit_status = given.check ? check(config) : variables_in_container() ? enter_container(config) : 0;
     const char *data = variables_in_container() ? STR_FORMAT("%s", config->postgresql.data_directory) : NULL;
@@ -363,7 +357,7 @@ static int make_first_database(char **words) {
     auto_free struct config *config = memory_zeroed(sizeof *config);
     struct error error = {"invalid settings"};
     given.config = words[0];
-    bool is_made = config_load(config, given.config, complain, NULL) == OK &&
+    bool is_made = config_load(config, given.config, config_print_complaint, NULL) == OK &&
                    first_database_make(config, words[1], words + 2, &error) == OK;
     if (!is_made)
         fprintf(stderr, "\n%s\n", error.text);
@@ -391,7 +385,8 @@ int main(int argc, char **argv) {
     tasks_run_if_worker(argv);
     container_name_user(argv);
     if (container_stand_alone(argv))
-        complain(NULL, "TTORCH_MEMBERS is not set, so this container is a single server without failover", "");
+        config_print_complaint(NULL, "TTORCH_MEMBERS is not set, so this container is a single server without failover",
+                               "");
     variables_take(settings_file);
     container_add_defaults();
     if (variables_in_container())

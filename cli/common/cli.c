@@ -64,12 +64,9 @@ int cli_post(const struct client *client, const char *path, json_t *body) {
     return cli_request(client, path, body, NULL, &error) == OK ? EXIT_DONE : cli_failed(&error);
 }
 
-void cli_print_complaint(not_used void *user, const char *line, const char *hint) {
-    if (given.hides_complaints)
-        return;
-    fprintf(stderr, "%s\n", line);
-    if (hint[0] != '\0')
-        fprintf(stderr, "hint: %s\n", hint);
+void cli_print_complaint(void *user, const char *line, const char *hint) {
+    if (!given.hides_complaints)
+        config_print_complaint(user, line, hint);
 }
 
 status cli_connect_by(const char *file, struct client *ret_client) {

@@ -28,14 +28,8 @@
 #define WARNINGS_MAX  10
 #define PROCESSES_MAX 128 /* each one keeps buffers and a connection to the repository */
 
-static void print_complaint(not_used void *user, const char *line, const char *hint) {
-    fprintf(stderr, "%s\n", line);
-    if (hint[0] != '\0')
-        fprintf(stderr, "hint: %s\n", hint);
-}
-
 struct config *backups_load_config(const char *settings_file) {
-    return config_new_for_client(settings_file, print_complaint);
+    return config_new_for_client(settings_file, config_print_complaint);
 }
 
 status backups_open_host(struct backups *ret_backups, const char *settings_file, struct error *error) {
