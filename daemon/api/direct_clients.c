@@ -89,20 +89,24 @@ static void note_direct(struct direct_clients *clients, const struct client_grou
 }
 
 /* A new router reports all ports, and so explains none. */
-static bool is_unexplained(const struct direct_client *client, const struct view *view) {
-    const struct client_facts *found = &view->facts->clients;
-    for (const struct client_group *group = found->groups; group < found->groups + found->groups_count; group++)
+static bool is_unexplained(const struct direct_client *client, const struct view *view,
+                           const struct client_facts *sample, bool if_absent) {
+    for (const struct client_group *group = sample->groups; group < sample->groups + sample->groups_count; group++)
         if (make_mark(group) == make_mark(&client->group))
             return ask_routers(view, group).has_other_port || ask_routers(view, group).has_all_ports;
-    return false;
+    return if_absent;
 }
 
-/* Once a router is in use, the clients that its host had before have probably moved to it. */
+/* Once a router is in use, the clients that its host had before have probably moved to it. A busy client
+ * always has sessions that are newer than the router's report, so the sample that has waited longest counts too. */
 static void forget_outdated(struct direct_clients *clients, const struct view *view) {
+    const struct client_facts *newest = &view->facts->clients;
+    const struct client_facts *oldest = &clients->waiting[clients->looks % DIRECT_CLIENTS_DELAY];
     unsigned kept = 0;
     for (const struct direct_client *each = clients->list; each < clients->list + clients->count; each++)
         if (view->now < each->seen_at + MEMORY_TIME &&
-            (each->is_identified || !ask_routers(view, &each->group).is_used || is_unexplained(each, view)))
+            (each->is_identified || !ask_routers(view, &each->group).is_used ||
+             (is_unexplained(each, view, newest, false) && is_unexplained(each, view, oldest, true))))
             clients->list[kept++] = *each;
     clients->count = kept;
 }

@@ -118,6 +118,23 @@ static void test_a_new_router_hides_no_client_that_stays(void **state) {
     assert_string_equal(look_after(1, &group), "");
 }
 
+/* Each sample meets a new session, whose port only the router's next report can have. */
+static void test_a_busy_client_is_named_until_it_moves_to_the_router(void **state) {
+    for (unsigned has_moved = 0; has_moved < 2; has_moved++) {
+        struct client_group group = app;
+        begin(state);
+        look_after(1, &group);
+        w.census.count = 1;
+        w.router = (struct router_process){.address = "10.0.0.9", .report = {.writers = 1, .ports_salt = 2654435761U}};
+        for (uint16_t second = 0; second <= DIRECT_CLIENTS_DELAY; second++) {
+            group.ports[0] = 40000 + second;
+            assert_int_equal(*look_after(1, &group) == '\0', has_moved && second == DIRECT_CLIENTS_DELAY);
+            if (has_moved)
+                router_ports_add(&w.router.report, group.ports[0]);
+        }
+    }
+}
+
 /* m2 is the primary, and names `group`. Then m1 takes over. */
 static void take_over_from_m2(const struct client_group *group) {
     look_after(1, group);
@@ -173,6 +190,7 @@ int main(void) {
         cmocka_unit_test_setup(test_a_router_explains_only_its_own_sessions, begin),
         cmocka_unit_test(test_a_router_is_known_by_the_ports_of_a_later_report),
         cmocka_unit_test_setup(test_a_new_router_hides_no_client_that_stays, begin),
+        cmocka_unit_test(test_a_busy_client_is_named_until_it_moves_to_the_router),
         cmocka_unit_test_setup(test_only_a_client_that_came_along_has_followed, begin),
         cmocka_unit_test_setup(test_a_restarted_daemon_learns_who_has_followed, begin),
         cmocka_unit_test_setup(test_a_long_list_is_cut, begin),
