@@ -134,7 +134,7 @@ def hang(build):
         time.sleep(0.1)
     for directory in pathlib.Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
-            if (directory / "comm").read_text(encoding="utf-8").startswith("ttorch-guard"):
+            if (directory / "comm").read_text(encoding="utf-8").startswith(("ttorch-guard", "ttorchd")):  # ttorchd would replace it
                 os.kill(int(directory.name), signal.SIGSTOP)
     say("frozen")
     signal.pause()
