@@ -30,7 +30,8 @@ bool gate_primary_went_back(const struct core *core) {
     return core->topology.sealed && core->setback.seal == core->topology.seal_index;
 }
 
-/* The last epoch has left no rule, as a failed move does, so it has no commits. The rule's primary reaches its base. */
+/* The last epoch has no rule, as after a failed move, so it acknowledged no commit. And the primary of `rule` has all
+ * WAL with which that epoch began. */
 static bool has_last_base(const struct core *core, const Rule *rule) {
     const Topology *topology = &core->topology;
     const Epoch *last = topology_epoch(topology, topology->epoch);

@@ -12,7 +12,8 @@ void membership_bootstrap(Command *ret_command);
 void membership_readmit(const Topology *topology, const Member *member, uint64_t raft_id, Command *ret_command);
 /* Goes on with `survivor` as the only voter, under a new id of the cluster. */
 void membership_recover(const Topology *topology, DataId survivor, uint64_t cluster_id, Command *ret_command);
-/* A member that is heard, and has more WAL than this one reports and than it has `on_disk`. NULL if there is none. */
+/* Returns a member that is heard and has more WAL than this member, or NULL. `on_disk` is the end of this member's
+ * WAL files, which counts because a PostgreSQL that is down or replays reports less. */
 const Member *membership_ahead(const struct core *core, Position on_disk);
 
 /* ---- our own address ---- */

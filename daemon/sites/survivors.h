@@ -16,7 +16,7 @@ const struct recovery *survivors_plan(struct daemon *daemon);
 /* For a recovery without a plan. Fails if another member has contact with a majority, or, with `compares_wal`, if it
  * could continue with more WAL. */
 status survivors_check_alone(struct daemon *daemon, bool compares_wal, struct error *error) must_check;
-/* Fails if the PostgreSQL of a connected member has more WAL. Members before 0.4.0 tell nothing else. */
+/* Fails if a connected member has more WAL. It uses observations, because members before 0.4.0 send no report. */
 status survivors_check_ahead(struct daemon *daemon, struct error *error) must_check;
 /* For an independent copy: the members of this site that answer are its rejoiners. */
 void survivors_take_site(struct daemon *daemon);

@@ -282,7 +282,8 @@ static void test_the_old_site_takes_over_without_the_link_until_the_epoch_is_ope
     assert_string_equal(core.topology.site, "east");
 }
 
-/* The target's WAL holds no acknowledged commit, and nobody can stream it. An old primary that went back needs it. */
+/* The failed target has more WAL, but no further acknowledged commit. So east takes over without that WAL, unless the
+ * old primary was reverted. */
 static void test_an_old_primary_without_standbys_needs_no_wal_of_a_failed_move(void **state) {
     (void)state;
     for (unsigned went_back = 0; went_back < 2; went_back++) {
