@@ -630,8 +630,8 @@ bool reconcile_cannot_start(const struct core *core) {
     bool is_down =
         core->facts.server != SERVER_STANDBY && core->facts.server != SERVER_PRIMARY && !delay_is_closed(core);
     bool starts = core->op.running && core->op.operation.kind == OP_START;
-    return is_down && !core->facts.awaits_primary &&
-           (core->op.failed_kind == OP_START || (starts && core->now >= core->op.began_at + HUNG_STANDBY));
+    bool is_stuck = starts && core->now >= last_progress(core, core->op.began_at) + HUNG_STANDBY;
+    return is_down && !core->facts.awaits_primary && (core->op.failed_kind == OP_START || is_stuck);
 }
 
 /* ---- what has happened ---- */

@@ -1,4 +1,5 @@
 /* The coordinator waits while the primary's operation makes progress, and no longer. */
+#include "orchestrator/reconcile.h"
 #include "tests/unit/core_world.h"
 
 static int all_is_well(void **state) {
@@ -125,6 +126,28 @@ static void test_a_rewound_server_is_awaited_while_it_makes_progress(void **stat
     assert_int_equal(operation(), OP_KILL);
 }
 
+/* Otherwise `ttorch recover` would point to members that can lack commits. */
+static void test_a_long_crash_recovery_is_no_failed_start(void **state) {
+    (void)state;
+    member_starts(2);
+    facts.server = SERVER_DOWN;
+    primary_is_heard();
+    pgctl_looks();
+    assert_int_equal(operation(), OP_COMPARE);
+    operation_ends((struct operation_result){.within = WITHIN_YES, .position = {4, 6000}});
+    pgctl_looks();
+    assert_int_equal(operation(), OP_START);
+    facts.server = SERVER_STARTING;
+    for (unsigned seconds = 0; seconds < 120; seconds += 8) {
+        facts.progress_at = core.now;
+        pgctl_looks();
+        time_passes(8000);
+        assert_false(reconcile_cannot_start(&core));
+    }
+    time_passes(2100);
+    assert_true(reconcile_cannot_start(&core));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_a_slow_promotion_keeps_its_epoch, all_is_well),
@@ -135,6 +158,7 @@ int main(void) {
         cmocka_unit_test(test_a_standby_that_prepares_its_stop_streams_only_if_commits_need_it),
         cmocka_unit_test(test_a_failover_waits_only_so_long_for_the_stop_of_a_standby),
         cmocka_unit_test(test_a_rewound_server_is_awaited_while_it_makes_progress),
+        cmocka_unit_test(test_a_long_crash_recovery_is_no_failed_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
