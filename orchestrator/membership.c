@@ -51,15 +51,12 @@ static Position claimed_end(const struct core *core, uint32_t member) {
     return seen->doubted && seen->fork.lsn != 0 ? seen->fork : seen->position;
 }
 
-const Member *membership_ahead(const struct core *core, Position on_disk) {
-    for (unsigned i = 0; core->self != 0 && i < core->topology.members_count; i++) {
-        const Member *member = &core->topology.members[i];
-        if (member->id != core->self && !member->observer && core_has_heard(core, member->id, HEARD_AGE_SELDOM) &&
-            position_compare(claimed_end(core, member->id), claimed_end(core, core->self)) > 0 &&
-            position_compare(claimed_end(core, member->id), on_disk) > 0)
-            return member;
-    }
-    return NULL;
+bool membership_is_ahead(const struct core *core, uint32_t id, Position on_disk) {
+    const Member *member = topology_member(&core->topology, id);
+    if (core->self == 0 || id == core->self || member == NULL || member->observer)
+        return false;
+    return core_has_heard(core, id, HEARD_AGE_SELDOM) && position_compare(claimed_end(core, id), on_disk) > 0 &&
+           position_compare(claimed_end(core, id), claimed_end(core, core->self)) > 0;
 }
 
 /* ---- our own address ---- */

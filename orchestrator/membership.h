@@ -12,9 +12,9 @@ void membership_bootstrap(Command *ret_command);
 void membership_readmit(const Topology *topology, const Member *member, uint64_t raft_id, Command *ret_command);
 /* Goes on with `survivor` as the only voter, under a new id of the cluster. */
 void membership_recover(const Topology *topology, DataId survivor, uint64_t cluster_id, Command *ret_command);
-/* Returns a member that is heard and has more WAL than this member, or NULL. `on_disk` is the end of this member's
+/* Tells whether member `id` is heard and has more WAL than this member. `on_disk` is the end of this member's
  * WAL files, which counts because a PostgreSQL that is down or replays reports less. */
-const Member *membership_ahead(const struct core *core, Position on_disk);
+bool membership_is_ahead(const struct core *core, uint32_t id, Position on_disk);
 
 /* ---- our own address ---- */
 

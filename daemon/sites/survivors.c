@@ -340,13 +340,17 @@ status survivors_check_ahead(struct daemon *daemon, struct error *error) {
     struct consensus_status consensus;
     Survivor own;
     make_report(daemon, &consensus, &own);
-    const Member *ahead = membership_ahead(&daemon->core, own_end(&own));
-    const struct peer *peer = ahead != NULL ? find_peer(daemon, ahead->name) : NULL;
-    if (peer == NULL || !peer->up)
-        return OK; /* it may have gone back to a snapshot since it was heard */
-    if (own.is_reading || own.has_majority)
-        return error_set(error, "this member has yet to compare its WAL with %s; run the command again", ahead->name);
-    return error_set(error, "%s has more WAL; run \"ttorch recover\" there", ahead->name);
+    for (unsigned i = 0; i < daemon->core.topology.members_count; i++) {
+        const Member *other = &daemon->core.topology.members[i];
+        const struct peer *peer = find_peer(daemon, other->name);
+        if (peer == NULL || !peer->up || !membership_is_ahead(&daemon->core, other->id, own_end(&own)))
+            continue; /* a member that has left may have gone back to a snapshot since it was heard */
+        if (own.is_reading || own.has_majority)
+            return error_set(error, "this member has yet to compare its WAL with %s; run the command again",
+                             other->name);
+        return error_set(error, "%s has more WAL; run \"ttorch recover\" there", other->name);
+    }
+    return OK;
 }
 
 status survivors_check_alone(struct daemon *daemon, bool compares_wal, struct error *error) {

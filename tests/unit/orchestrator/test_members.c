@@ -216,16 +216,17 @@ static void test_who_is_ahead(void **state) {
     (void)state;
     member_starts(2);
     standby_streams();
-    assert_null(membership_ahead(&core, (Position){0}));
+    assert_false(membership_is_ahead(&core, 3, (Position){0}));
     member_answers(3, (Position){4, 6000});
-    assert_null(membership_ahead(&core, (Position){0}));
+    assert_false(membership_is_ahead(&core, 3, (Position){0}));
     member_answers(3, (Position){4, 6001});
-    assert_int_equal(membership_ahead(&core, (Position){0})->id, 3);
-    assert_non_null(membership_ahead(&core, (Position){4, 6000}));
-    assert_null(membership_ahead(&core, (Position){4, 6001}));
+    assert_true(membership_is_ahead(&core, 3, (Position){0}));
+    assert_false(membership_is_ahead(&core, 1, (Position){0}));
+    assert_true(membership_is_ahead(&core, 3, (Position){4, 6000}));
+    assert_false(membership_is_ahead(&core, 3, (Position){4, 6001}));
     member_falls_silent(3);
     time_passes(4000);
-    assert_null(membership_ahead(&core, (Position){0}));
+    assert_false(membership_is_ahead(&core, 3, (Position){0}));
 }
 
 /* ---- votes ---- */

@@ -220,10 +220,10 @@ static void test_a_doubted_member_is_ahead_by_its_fork(void **state) {
     standby_detaches((Position){4, 6000});
     says[2] = (Observation){.doubted = true, .position = {5, 9000}, .fork = {4, 7000}};
     member_is_heard(2);
-    assert_non_null(membership_ahead(&core, (Position){0}));
+    assert_true(membership_is_ahead(&core, 2, (Position){0}));
     says[2].fork.lsn = 5500;
     member_is_heard(2);
-    assert_null(membership_ahead(&core, (Position){0}));
+    assert_false(membership_is_ahead(&core, 2, (Position){0}));
 }
 
 int main(void) {
