@@ -49,8 +49,7 @@ static status copy_table(const struct database *database, const PGresult *tables
 /* The side has a stamp too, because a crash empties its tables. The caller ends the transactions. */
 static status carry_table(struct pass *pass, const struct database *database, const struct answers *tables,
                           const struct pair *pair, struct error *error) {
-    json_t *known = known_part(known_part(known_of_database(pass, database), "unlogged"),
-                               row_text(tables->live, pair->live, "oid"));
+    json_t *known = known_part(known_part(pass->known, "unlogged"), row_text(tables->live, pair->live, "oid"));
     sql_owned char *stamp_sql = CARRY_STAMP_SQL(pair->key);
     char stamp[STAMP_MAX];
     auto_answers struct answers stamps = {0};
@@ -92,7 +91,7 @@ static status unlogged_carry(struct pass *pass, struct database *database, struc
 
 /* Compares in the pause the tables that can have gone wrong since COMPARE began. */
 static status compare_doubtful(struct pass *pass, const struct database *database, struct error *error) {
-    json_t *known = known_part(known_of_database(pass, database), "doubtful");
+    json_t *known = known_part(pass->known, "doubtful");
     auto_clear PGresult *tables = names_ask(database->live, CARRY_DOUBTFUL_SQL, NULL, error);
     for (int i = 0; i < PQntuples(tables); i++) {
         const char *oid = row_text(tables, i, "oid"), *changes = row_text(tables, i, "changes");
@@ -192,7 +191,7 @@ static status warm_up(struct sequences *sequences, struct error *error) {
 
 /* The pass has compared the schema. */
 static status sequences_carry(struct sequences *sequences, struct pass *pass, struct error *error) {
-    const json_t *known = known_of_database(pass, sequences->database);
+    const json_t *known = pass->known;
     if (sequences->batches == NULL || !known_has(known, "schema", sequences->schema)) {
         if (list_batches(sequences, error) != OK)
             return FAILED;
@@ -273,7 +272,7 @@ static status refresh(const struct database *database, const PGresult *views, in
 
 /* Views are emptied last, because another one may have been refreshed from them before. */
 static status carry_views(struct pass *pass, struct database *database, const PGresult *views, struct error *error) {
-    json_t *known = known_part(known_of_database(pass, database), "views");
+    json_t *known = known_part(pass->known, "views");
     uint64_t mark;
     if (!pass->is_paused &&
         (link_mark_set(database, &mark, error) != OK || link_mark_await(pass->task, database, mark, error) != OK))
@@ -296,7 +295,7 @@ static status carry_views(struct pass *pass, struct database *database, const PG
 }
 
 static status views_carry(struct pass *pass, struct database *database, struct error *error) {
-    const json_t *known = known_part(known_of_database(pass, database), "views");
+    const json_t *known = known_part(pass->known, "views");
     auto_clear PGresult *stamps = db_ask(database->live, stamps_sql, NULL, error);
     if (stamps == NULL)
         return FAILED;
@@ -386,7 +385,7 @@ static status carry_contents(const struct database *database, const char *horizo
 }
 
 static status carry_large_objects(struct pass *pass, struct database *database, struct error *error) {
-    json_t *known = known_of_database(pass, database);
+    json_t *known = pass->known;
     char horizon[STAMP_MAX];
     if (stamp_ask(database->live, "SELECT pg_snapshot_xmin(pg_current_snapshot())", horizon, error) != OK ||
         carry_ranges(pass, database, known, error) != OK)
@@ -490,7 +489,7 @@ static PGresult *ask_definitions(PGconn *side, struct error *error) {
 }
 
 static status compare_schemas(struct pass *pass, struct database *database, struct error *error) {
-    json_t *known = known_of_database(pass, database);
+    json_t *known = pass->known;
     char stamp[STAMP_MAX];
     auto_answers struct answers answers = {0};
     if (stamp_ask(database->live, SCHEMA_STAMP_SQL, stamp, error) != OK)
@@ -536,6 +535,8 @@ static status carry_database(struct task *task, unsigned index, void *user, stru
     struct database *database = sequences->database;
     struct pass pass = carry->pass;
     pass.task = task;
+    pass.known = json_object_get(json_object_get(pass.known, "databases"), STR_FORMAT("%u", database->oid));
+    require(pass.known != NULL);
     if (pass_in_snapshot(&pass, database, compare_schemas, error) != OK ||
         sequences_carry(sequences, &pass, error) != OK ||
         pass_in_snapshot(&pass, database, carry_large_objects, error) != OK ||
@@ -544,9 +545,12 @@ static status carry_database(struct task *task, unsigned index, void *user, stru
     return views_carry(&pass, database, error);
 }
 
-/* Before the pause, clients need the processors. In the pause, each thread changes only its database's part of `known`,
- * which an earlier pass has created. */
+/* Before the pause, clients need the processors. In the pause, each thread gets only its database's part of `known`.
+ * The parts are created before the threads start, because a renamed role removes them all. */
 static status carry_databases(struct carry *carry, struct error *error) {
+    EACH_DATABASE(database, carry->pass.databases) {
+        (void)known_part(known_part(carry->pass.known, "databases"), STR_FORMAT("%u", database->oid));
+    }
     if (carry->pass.is_paused)
         return parallel_run(carry->pass.task, carry->count, carry_database, carry, error);
     for (unsigned i = 0; i < carry->count; i++)

@@ -25,10 +25,6 @@ json_t *known_part(json_t *known, const char *name) {
     return json_object_get(known, name);
 }
 
-json_t *known_of_database(const struct pass *pass, const struct database *database) {
-    return known_part(known_part(pass->known, "databases"), STR_FORMAT("%u", database->oid));
-}
-
 bool known_has(const json_t *known, const char *name, const char *stamp) {
     const char *last = json_string_value(json_object_get(known, name));
     return last != NULL && strcmp(last, stamp) == 0;

@@ -11,7 +11,7 @@
 struct pass {
     struct task *task;
     struct databases *databases;
-    json_t *known;  /* the stamps of the last pass; of no use after a failure */
+    json_t *known;  /* the stamps of the last pass, or one database's part of them; of no use after a failure */
     bool is_paused; /* clients wait, and the side has all rows */
     bool has_new_globals;
 };
@@ -24,7 +24,6 @@ status stamp_ask(PGconn *connection, const char *sql, char ret_stamp[static STAM
 
 /* Returns the object of that name in `known`, which is created if necessary. */
 json_t *known_part(json_t *known, const char *name);
-json_t *known_of_database(const struct pass *pass, const struct database *database);
 bool known_has(const json_t *known, const char *name, const char *stamp);
 void known_set(json_t *known, const char *name, const char *stamp);
 
