@@ -1,5 +1,7 @@
 """Slow is not dead: no work costs a healthy primary its place, however long its disk lets commits wait."""
+import concurrent.futures
 import os
+import shutil
 import subprocess
 import time
 
@@ -32,25 +34,33 @@ def test_a_busy_primary_stays(hosts, load, slow_ms):
     assert (hosts.primary(), hosts.epoch()) == (primary, epoch)
 
 
+TEST_WRITE_IS_LATE = """SELECT count(*) FROM pg_stat_activity
+    WHERE query ~ 'pg_create_restore_poin[t]' AND state = 'active' AND query_start < clock_timestamp() - interval '300 ms'"""
+
+
 def test_a_busy_disk_blocks_the_daemon_too(hosts):
-    """With the attribute D, mkdir keeps the directory locked until the disk has caught up. ttorchd lists that directory."""
+    """With the attribute D, mkdir keeps the directory locked until the disk has caught up. ttorchd lists that directory
+    while its test write waits. The disk recovers well within ten times probe.timeout, the limit for a busy disk."""
     primary, epoch = hosts.primary(), hosts.epoch()
     disk = primary.postgres_disk
     wal = next(disk.at.rglob("pg_wal"))
     subprocess.run(["chattr", "+D", wal], check=True)
-    disk.tell("slow 700")
-    try:
-        for number in range(2):
-            with (disk.at / "bulk").open("wb") as bulk:
-                bulk.write(bytes(12 << 20))
-                bulk.flush()
-                os.posix_fadvise(bulk.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)  # begins to write it
-            (wal / f"locks{number}").mkdir()
-    finally:
-        disk.tell("well")
-        subprocess.run(["chattr", "-D", wal], check=True)
-    for made in wal.glob("locks*"):
-        made.rmdir()
+    with concurrent.futures.ThreadPoolExecutor() as pool, (disk.at / "bulk").open("wb") as bulk:
+        # ttorchd lists the WAL only if less than three times slot_keep is free.
+        os.posix_fallocate(bulk.fileno(), 0, max(shutil.disk_usage(disk.at).free - (300 << 20), 12 << 20))
+        bulk.write(bytes(12 << 20))
+        bulk.flush()
+        disk.tell("slow 700")
+        try:
+            slow_until = time.monotonic() + 15
+            pool.submit(os.posix_fadvise, bulk.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)  # begins to write it
+            hosts.wait(lambda: primary.query(TEST_WRITE_IS_LATE), 10, "the test write waits for the disk")
+            locking = pool.submit((wal / "locks").mkdir)
+            hosts.wait(lambda: locking.done() or time.monotonic() > slow_until, 20, "the disk was slow for long")
+        finally:
+            disk.tell("well")
+            subprocess.run(["chattr", "-D", wal], check=True)
+    (wal / "locks").rmdir()
     (disk.at / "bulk").unlink()
     hosts.wait_writes()
     assert (hosts.primary(), hosts.epoch()) == (primary, epoch)
