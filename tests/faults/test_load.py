@@ -34,6 +34,7 @@ def test_a_busy_primary_stays(hosts, load, slow_ms):
     assert (hosts.primary(), hosts.epoch()) == (primary, epoch)
 
 
+# The brackets keep this query from finding itself.
 TEST_WRITE_IS_LATE = """SELECT count(*) FROM pg_stat_activity
     WHERE query ~ 'pg_create_restore_poin[t]' AND state = 'active' AND query_start < clock_timestamp() - interval '300 ms'"""
 

@@ -126,7 +126,7 @@ static void test_a_rewound_server_is_awaited_while_it_makes_progress(void **stat
     assert_int_equal(operation(), OP_KILL);
 }
 
-/* Otherwise `ttorch recover` would point to members that can lack commits. */
+/* If a start has failed, `ttorch recover` sends the operator to the other members, which can lack commits. */
 static void test_a_long_crash_recovery_is_no_failed_start(void **state) {
     (void)state;
     member_starts(2);
