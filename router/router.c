@@ -47,8 +47,6 @@ struct router {
 
 /* ---- what it says ---- */
 
-#define UNUSED_AFTER_MS 15000 /* longer than a report and a sample of the primary's sessions are old together */
-
 static void fill_report(void *user, RouterReport *ret_report) {
     struct router *router = user;
     const struct sessions *sessions = &router->sessions;
@@ -58,7 +56,7 @@ static void fill_report(void *user, RouterReport *ret_report) {
     STR_SET(ret_report->site, "%s", router->settings->site);
     STR_SET(ret_report->url_address, "%.45s", router_files_address(&router->settings->listen));
     ret_report->had_clients = sessions->had_clients;
-    ret_report->is_unused = uv_now(sessions->loop) > sessions->used_at_ms + UNUSED_AFTER_MS;
+    ret_report->is_unused = uv_now(sessions->loop) > sessions->used_at_ms + ROUTER_PORTS_KEPT_MS;
     ret_report->is_optional = router->settings->is_optional;
     ret_report->roots_check = router->store.roots_check;
     ret_report->run_id = router->run_id;

@@ -9,7 +9,7 @@
 #define CANCEL_LASTS_MS  500
 
 void sessions_init(struct sessions *all, uv_loop_t *loop, struct servers *servers, struct silence *silence) {
-    *all = (struct sessions){.loop = loop, .servers = servers, .silence = silence, .started_at_ms = uv_now(loop)};
+    *all = (struct sessions){.loop = loop, .servers = servers, .silence = silence, .in_use_since_ms = uv_now(loop)};
     TAILQ_INIT(&all->pending);
     TAILQ_INIT(&all->relaying);
     TAILQ_INIT(&all->delayed);
@@ -28,6 +28,8 @@ struct session *session_open(struct sessions *all, int fd, bool reads, bool is_s
     }
     *session = (struct session){.all = all, .client = client, .reads = reads, .is_surplus = is_surplus};
     session->accepted_at_ms = session->state_at_ms = uv_now(all->loop);
+    if (all->admitted == 0 && uv_now(all->loop) > all->used_at_ms + ROUTER_PORTS_KEPT_MS)
+        all->in_use_since_ms = uv_now(all->loop);
     TAILQ_INSERT_TAIL(&all->pending, session, link);
     ++*(is_surplus ? &all->surplus : &all->admitted);
     return session;
@@ -115,8 +117,8 @@ void sessions_report_ports(struct sessions *all, RouterReport *report) {
     const struct session *session;
     (void)turn_ports(all);
     report->ports_salt = (uint32_t)all->ports_turn * 2654435761U | 1; /* Knuth's multiplier */
-    if (uv_now(all->loop) < all->started_at_ms + ROUTER_PORTS_KEPT_MS)
-        router_ports_add_all(report); /* the process before this one can have used any port */
+    if (uv_now(all->loop) < all->in_use_since_ms + ROUTER_PORTS_KEPT_MS)
+        router_ports_add_all(report); /* other ports can be of the last process, or of clients that are moving here */
     TAILQ_FOREACH(session, &all->relaying, link) { router_ports_add(report, session->port); }
     for (int word = 0; word < 65536 / 64; word++)
         for (uint64_t bits = all->ended_ports[0][word] | all->ended_ports[1][word]; bits != 0; bits &= bits - 1)

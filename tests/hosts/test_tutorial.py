@@ -88,7 +88,7 @@ def test_tutorial(four, webhook):
     for heading in re.findall(r"^## (.*)$", PAGE, re.MULTILINE):
         for name, line in re.findall(r"^(\w+)# (.*)$", readme.chapter("TUTORIAL.md", heading), re.MULTILINE):
             typed = join if line == readme.JOIN else line.replace("=URL", f"=http://{NETWORK}.254:{webhook.server_port}/")
-            if line == "ttorch doctor":  # a new router explains no session in its first 15 s, and nobody types as fast as this
+            if line == "ttorch doctor":  # a router explains no session in its first 15 s of use, and nobody types as fast as this
                 waited(lambda: not first.status()["direct_clients"], 60, "ttorch sees that the application uses the router")
             said[line] = hosts[name].type(typed, answer="y\n", timeout=300)
             print(f"{name}# {line}\n{said[line][-1500:]}")

@@ -63,6 +63,31 @@ def test_only_the_routers_sessions_are_left_out(make_cluster):
         assert "routed" not in named()
 
 
+def test_an_application_that_moves_to_an_unused_router_is_forgotten(make_cluster):
+    """As in a rolling restart, its last direct session ends some seconds after its first one through the router."""
+    cluster = make_cluster(1).bootstrap()
+    member = cluster.primary()
+    member.query("CREATE ROLE app LOGIN; CREATE TABLE bag (i int); GRANT ALL ON bag TO PUBLIC")
+
+    def named():
+        return member.status()["direct_clients"]
+
+    with Router(cluster) as router:
+        with contextlib.closing(psycopg2.connect(f"host={member.address} port={member.port} user=app dbname=postgres")) as direct:
+            direct.autocommit = True
+            for _ in range(16):  # longer than a new router reports all ports as its own
+                direct.cursor().execute("INSERT INTO bag SELECT 1 FROM pg_sleep(1)")
+            cluster.wait(lambda: "app at " in named(), 20, "the application is named")
+            routed = psycopg2.connect(f"host=127.0.0.1 port={router.port} user=app dbname=postgres")
+            for _ in range(4):
+                direct.cursor().execute("INSERT INTO bag SELECT 1 FROM pg_sleep(1)")
+        with contextlib.closing(routed):
+            routed.autocommit = True
+            for _ in range(10):  # the samples of the direct session are judged after 7 s
+                routed.cursor().execute("INSERT INTO bag SELECT 1 FROM pg_sleep(1)")
+            cluster.wait(lambda: not named(), 30, "the application is forgotten")
+
+
 def test_the_superuser_on_the_socket_is_named_if_it_writes(make_cluster):
     cluster = make_cluster(1).bootstrap()
     member = cluster.primary()
