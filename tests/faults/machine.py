@@ -40,8 +40,10 @@ class Machine:
         self.kernel = None
 
     def boot(self, task):
+        # The guest's kernel traces each system call of its programs. That is much slower if it must wake another processor.
         self.kernel = subprocess.Popen(
-            [KERNEL, "mem=512M", f"uml_dir={self.directory}", f"ubd0={self.disk}", "root=/dev/root", "rootfstype=hostfs",
+            ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0))),
+             KERNEL, "mem=512M", f"uml_dir={self.directory}", f"ubd0={self.disk}", "root=/dev/root", "rootfstype=hostfs",
              "rootflags=/", "ro", "con=null", "con0=null,fd:1", "init=/usr/bin/python3", "--", GUEST, task, BUILD],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
             start_new_session=True, env={"TMPDIR": str(self.directory), "PATH": "/usr/bin:/bin:/usr/sbin:/sbin"})
