@@ -1,5 +1,6 @@
 """Which clients ttorch names as having no router, if they share a host with one, or with PostgreSQL."""
 import contextlib
+import random
 import re
 import subprocess
 import threading
@@ -12,11 +13,12 @@ from routers import Router
 
 @contextlib.contextmanager
 def requesting(conninfo, pause, work="INSERT INTO bag VALUES (1)"):
-    """An application that connects for each request."""
-    stops = threading.Event()
+    """An application that connects for each request. Its pauses vary, because a fixed one can stay in step with ttorch's
+    samples, which then miss it for minutes."""
+    stops, rng = threading.Event(), random.Random(conninfo.partition("user=")[2])
 
     def request():
-        while not stops.wait(pause):
+        while not stops.wait(rng.uniform(0, 2 * pause)):
             with contextlib.closing(psycopg2.connect(f"{conninfo} dbname=postgres sslmode=disable")) as link:
                 link.autocommit = True
                 link.cursor().execute(work)
@@ -54,7 +56,7 @@ def test_only_the_routers_sessions_are_left_out(make_cluster):
           requesting(f"host=127.0.0.1 port={router.port} user=routed", 0.05, "INSERT INTO bag SELECT 1 FROM pg_sleep(0.05)"),
           contextlib.closing(psycopg2.connect(router.conninfo()))):
         cluster.wait(lambda: member.get("/v1/routers")["routers"][0]["writers"] > 0 and not named(), 40, "the router is in use")
-        with (requesting(f"{direct} user=php", 0.5),
+        with (requesting(f"{direct} user=php", 0.2),
               contextlib.closing(psycopg2.connect(f"{direct} user=feed dbname=postgres replication=database"))):
             cluster.wait(lambda: "php at " in named() and "feed at " in named(), 140, "short sessions and a subscriber are named")
         assert "routed" not in named() and "socket" not in named()
