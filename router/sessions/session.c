@@ -117,8 +117,9 @@ void sessions_report_ports(struct sessions *all, RouterReport *report) {
     const struct session *session;
     (void)turn_ports(all);
     report->ports_salt = (uint32_t)all->ports_turn * 2654435761U | 1; /* Knuth's multiplier */
+    /* At first, an unknown port can belong to the previous router process, or to a client that is moving here. */
     if (uv_now(all->loop) < all->in_use_since_ms + ROUTER_PORTS_KEPT_MS)
-        router_ports_add_all(report); /* other ports can be of the last process, or of clients that are moving here */
+        router_ports_add_all(report);
     TAILQ_FOREACH(session, &all->relaying, link) { router_ports_add(report, session->port); }
     for (int word = 0; word < 65536 / 64; word++)
         for (uint64_t bits = all->ended_ports[0][word] | all->ended_ports[1][word]; bits != 0; bits &= bits - 1)

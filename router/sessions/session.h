@@ -85,9 +85,9 @@ struct sessions {
     unsigned limit;
     bool had_clients;
     uint64_t used_at_ms; /* when a session last ended */
-    uint64_t hold_ms;
-    uint64_t in_use_since_ms, ports_turn; /* the router started, or got a client after it was unused */
-    uint64_t ended_ports[2][65536 / 64];  /* a bit for each port, in the even and in the odd turns */
+    uint64_t hold_ms, ports_turn;
+    uint64_t in_use_since_ms;            /* when the router started, or last got a client while it was unused */
+    uint64_t ended_ports[2][65536 / 64]; /* a bit for each port, in the even and in the odd turns */
 
     struct session_list pending, relaying; /* each session is in one of them */
     struct session_list delayed;

@@ -13,8 +13,7 @@ from routers import Router
 
 @contextlib.contextmanager
 def requesting(conninfo, pause, work="INSERT INTO bag VALUES (1)"):
-    """An application that connects for each request. Its pauses vary, because a fixed one can stay in step with ttorch's
-    samples, which then miss it for minutes."""
+    """An application that connects for each request. Its pauses vary, so that it cannot stay in step with ttorch's samples."""
     stops, rng = threading.Event(), random.Random(conninfo.partition("user=")[2])
 
     def request():
