@@ -15,7 +15,7 @@
 #define DRILL_PORT_OFFSET 200
 /* An operator has given up the data of an independent copy, and it is not replaced yet. */
 #define MARK_DRILL_DATA "ttorchd.drill-data"
-/* `ttorch release` has released the cluster. */
+/* `ttorch release` has released the cluster. ttorchd locks this file from before it closes its socket until it ends. */
 #define MARK_RELEASED "ttorchd.released"
 /* `ttorch init` has adopted a running primary, which ttorchd has not labelled yet. */
 #define MARK_WAS_PRIMARY "ttorchd.was-primary"

@@ -1,7 +1,11 @@
 #include "daemon/stop.h"
 
+#include <fcntl.h>
+#include <sys/file.h>
+
 #include "base/log.h"
 #include "base/panic.h"
+#include "base/str.h"
 #include "config/marks.h"
 #include "daemon/backup.h"
 #include "daemon/task_runner.h"
@@ -24,16 +28,24 @@ void daemon_note_release(const struct daemon *daemon) {
         log_error("%s", error.text);
 }
 
+/* pgctl can still write PostgreSQL's files after the socket has closed. The descriptor stays open until the exit. */
+static void hold_back_release(const struct config *config) {
+    int fd = open(STR_FORMAT("%s/" MARK_RELEASED, config->data_directory), O_RDWR | O_CLOEXEC);
+    if (fd >= 0)
+        (void)flock(fd, LOCK_EX | LOCK_NB);
+}
+
 void daemon_end(struct daemon *daemon, bool keep, int exit_status, const char *why) {
     if (daemon->ending)
         return;
     daemon->ending = true;
     daemon->exit_status = exit_status;
+    daemon_note_release(daemon);
     if (daemon->afterwards == AFTERWARDS_EXIT) {
+        hold_back_release(daemon->config);
         log_line(exit_status == 0 ? LOG_LEVEL_NOTICE : LOG_LEVEL_ERROR, "exiting: %s", why);
         notify_stopping();
     }
-    daemon_note_release(daemon);
     daemon->closing = 1; /* ourselves, so that parts which close at once do not stop the loop too early */
     uv_timer_stop(&daemon->bootstrap_timer); /* it would propose after `consensus` is freed */
     backup_close(daemon);

@@ -1,9 +1,7 @@
 /* Runs as the user who will run ttorchd, and changes nothing. */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "base/controls.h"
@@ -93,13 +91,6 @@ static void check_settings_files(const struct checker *checker) {
     }
 }
 
-/* While the guard of this member runs, the PostgreSQL that is there is its own. */
-static bool guard_lives(const struct checker *checker) {
-    auto_close int fd =
-        open(STR_FORMAT("%s/postgresql/guard.sock.lock", checker->config->data_directory), O_RDONLY | O_CLOEXEC);
-    return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0;
-}
-
 static void check_strangers(const struct checker *checker) {
     const struct config *config = checker->config;
     struct stranger stranger;
@@ -134,7 +125,8 @@ static void check_all(const struct config *config, pgctl_complaint *complain_now
     if (version != NULL && datadir_has_settings(config->postgresql.data_directory))
         check_settings_files(&checker);
     check_hba(&checker);
-    if (!guard_lives(&checker))
+    /* While the guard of this member runs, the PostgreSQL that is there is its own. */
+    if (!file_is_locked(STR_FORMAT("%s/postgresql/guard.sock.lock", config->data_directory)))
         check_strangers(&checker);
     const struct server_place place = {config->postgresql.data_directory, config->postgresql.listen_addresses,
                                        config->postgresql.socket_directory, config->postgresql.port};

@@ -109,22 +109,18 @@ static bool daemon_answers(const struct client *client) {
     return status_get(client, &own, NULL) == OK;
 }
 
-static int disable_unit(void) {
+/* The unit is also disabled if ttorchd does not run, because it would start again at the next boot. */
+static int stop_daemon(const struct client *client, const struct config *config, bool has_answered) {
     const struct words unit = service_of_settings(cli_settings_file());
+    struct waiter waiter = waiter_begin(client, given.timeout);
     struct error error;
     if (unit.text[0] != '\0' && SERVICE_RUN(&error, "disable", "--now", unit.text) == FAILED)
         return cli_failed(&error);
-    return EXIT_DONE;
-}
-
-static int stop_daemon(const struct client *client) {
-    struct waiter waiter = waiter_begin(client, given.timeout);
-    if (service_of_settings(cli_settings_file()).text[0] == '\0') {
-        printf("Stop ttorchd now; its PostgreSQL keeps running.\n");
-        fflush(stdout);
-    } else if (disable_unit() != EXIT_DONE)
-        return EXIT_FAILED;
-    while (daemon_answers(client))
+    if (unit.text[0] == '\0' && has_answered)
+        puts("Stop ttorchd now; its PostgreSQL keeps running.");
+    fflush(stdout);
+    while ((has_answered && daemon_answers(client)) ||
+           file_is_locked(STR_FORMAT("%s/" MARK_RELEASED, config->data_directory)))
         if (!waiter_again(&waiter))
             return cli_fail("Stop it, and repeat this command.", "ttorchd is still running");
     return EXIT_DONE;
@@ -658,9 +654,7 @@ static int release_host(const struct config *config) {
 }
 
 /* A cluster that was not released would choose another primary beside this host's. */
-static int check_released(const struct config *config) {
-    if (mark_is_set(config, MARK_RELEASED))
-        return EXIT_DONE;
+static int confirm_without_daemon(void) {
     if (!given.without_daemon)
         return cli_fail("Start ttorchd, and repeat this command. If ttorchd runs on no other host any more, add "
                         "--without-ttorchd.",
@@ -684,16 +678,12 @@ static int run(void) {
         cli_connect(&client) != OK)
         return EXIT_FAILED;
     auto_status *own = NULL;
-    int code;
-    if (status_get(&client, &own, NULL) != OK) {
-        code = check_released(&config);
-        if (code == EXIT_DONE) /* else it would start again at the next boot */
-            code = disable_unit();
-    } else {
-        code = mark_is_set(&config, MARK_RELEASED) ? EXIT_DONE : release_cluster(&client, own);
-        if (code == EXIT_DONE)
-            code = stop_daemon(&client);
-    }
+    bool has_answered = status_get(&client, &own, NULL) == OK;
+    int code = EXIT_DONE;
+    if (!mark_is_set(&config, MARK_RELEASED))
+        code = has_answered ? release_cluster(&client, own) : confirm_without_daemon();
+    if (code == EXIT_DONE)
+        code = stop_daemon(&client, &config, has_answered);
     return code == EXIT_DONE ? release_host(&config) : code;
 }
 

@@ -1,10 +1,6 @@
 #include "cli/setup/former.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <sys/file.h>
-#include <unistd.h>
 
 #include "base/file.h"
 #include "base/path.h"
@@ -30,12 +26,6 @@ static status refuse(const char *path, const char *name, struct error *error) {
                       name, path);
 }
 
-/* ttorchd keeps its directory locked while it runs. */
-static bool is_in_use(const char *directory) {
-    auto_close int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-}
-
 /* ttorchd notes from which file it has its settings, and keeps running without that file. */
 static status check_settings_exist(const char *state_directory, const char *name, struct error *error) {
     auto_free char *file = file_read(STR_FORMAT("%s/last_good/of", state_directory));
@@ -57,7 +47,7 @@ status former_check(const char *data_directory, const char *state_directory, pid
     read_name(label, name);
     bool is_member = file_exists(label);
     bool runs = is_member && running_guard_of(postmaster) != 0; /* one that was released is not */
-    if (runs || is_in_use(raft)) {
+    if (runs || file_is_locked(raft)) {                         /* ttorchd keeps that directory locked while it runs */
         if (check_settings_exist(state_directory, name, error) == FAILED)
             return FAILED;
         (void)error_set(error, "ttorchd already runs a member on this host, with %s", runs ? data_directory : raft);

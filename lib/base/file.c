@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 
 #include "base/checksum.h"
@@ -29,6 +30,11 @@ static status failed(struct error *error, const char *path) {
 /* ---- reading ---- */
 
 bool file_exists(const char *path) { return access(path, F_OK) == 0; }
+
+bool file_is_locked(const char *path) {
+    auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+    return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+}
 
 /* The size is only a first guess: pipes and the files of /proc have none, and a file can grow. */
 static char *read_all(int fd, size_t *ret_bytes) {

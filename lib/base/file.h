@@ -42,6 +42,7 @@ status file_read_checked(char **ret_text, const char *path, struct error *error)
 /* Makes an empty file, and has it on disk. A file that exists is left as it is. */
 status file_touch(const char *path, struct error *error) must_check;
 bool file_exists(const char *path);
+bool file_is_locked(const char *path); /* by an exclusive flock; it can be a directory */
 status directory_sync(const char *path, struct error *error) must_check;
 
 /* ---- files of others, and many at once ---- */
