@@ -28,7 +28,8 @@ void daemon_note_release(const struct daemon *daemon) {
         log_error("%s", error.text);
 }
 
-/* pgctl can still write PostgreSQL's files after the socket has closed. The descriptor stays open until the exit. */
+/* `ttorch release` waits for this lock, because ttorchd can still write PostgreSQL's settings after it has closed its
+ * socket. The descriptor stays open, so that the kernel drops the lock when ttorchd exits. */
 static void hold_back_release(const struct config *config) {
     int fd = open(STR_FORMAT("%s/" MARK_RELEASED, config->data_directory), O_RDWR | O_CLOEXEC);
     if (fd >= 0)

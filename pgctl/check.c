@@ -125,7 +125,7 @@ static void check_all(const struct config *config, pgctl_complaint *complain_now
     if (version != NULL && datadir_has_settings(config->postgresql.data_directory))
         check_settings_files(&checker);
     check_hba(&checker);
-    /* While the guard of this member runs, the PostgreSQL that is there is its own. */
+    /* ttorch-guard holds this lock while it runs. A running PostgreSQL is then ttorch's, and no conflict. */
     if (!file_is_locked(STR_FORMAT("%s/postgresql/guard.sock.lock", config->data_directory)))
         check_strangers(&checker);
     const struct server_place place = {config->postgresql.data_directory, config->postgresql.listen_addresses,

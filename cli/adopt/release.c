@@ -109,7 +109,7 @@ static bool daemon_answers(const struct client *client) {
     return status_get(client, &own, NULL) == OK;
 }
 
-/* The unit is also disabled if ttorchd does not run, because it would start again at the next boot. */
+/* This disables the unit even if ttorchd does not run now, because systemd would start it at the next boot. */
 static int stop_daemon(const struct client *client, const struct config *config, bool has_answered) {
     const struct words unit = service_of_settings(cli_settings_file());
     struct waiter waiter = waiter_begin(client, given.timeout);

@@ -47,7 +47,8 @@ status former_check(const char *data_directory, const char *state_directory, pid
     read_name(label, name);
     bool is_member = file_exists(label);
     bool runs = is_member && running_guard_of(postmaster) != 0; /* one that was released is not */
-    if (runs || file_is_locked(raft)) {                         /* ttorchd keeps that directory locked while it runs */
+    /* ttorchd keeps its Raft directory locked while it runs. */
+    if (runs || file_is_locked(raft)) {
         if (check_settings_exist(state_directory, name, error) == FAILED)
             return FAILED;
         (void)error_set(error, "ttorchd already runs a member on this host, with %s", runs ? data_directory : raft);
