@@ -5,6 +5,7 @@ import subprocess
 import psycopg2
 import pytest
 
+from live_files import find_paths
 from sites import EAST, WEST, Sites
 
 
@@ -100,7 +101,7 @@ def lose_the_link(sites):
     write(sites, new, "c", reaches=sites.members)
     assert all(rows(member) == ["a", "b", "c"] for member in east)
     sites.wait(lambda: f"{old} was rewound" in new.ttorch("history"), 20, "the history names the lost commits")
-    assert list(old.directory.rglob("diverged/*"))
+    assert find_paths(old.directory, "**/diverged/*")
 
 
 def lose_all_power(sites):

@@ -11,6 +11,7 @@ import subprocess
 import pytest
 
 import processes
+from live_files import find_paths
 from test_backup import archive_all
 from test_restore_interrupted import take_idle_cluster, write
 
@@ -77,7 +78,7 @@ def test_it_survives_the_loss_of_the_terminal(cluster):
             assert follower.wait(180) == 0
     assert wait_for_result(other)["result"] == "done"
     assert cluster.primary() is member and member.query("SELECT count(*) FROM survives") == 1
-    log = next(member.directory.rglob("restore.log"))
+    log = find_paths(member.directory, "**/restore.log")[0]
     cluster.wait(lambda: "with the restored data" in log.read_text(), 30, "the log has the result")
     later = other.ttorch("backup", "restore", "--continue", check=False)
     assert later.returncode == 1 and "the primary has the restored data" in later.stdout
@@ -91,7 +92,7 @@ def test_the_worker_keeps_a_key_from_a_variable(cluster):
         assert run.wait(10) == -signal.SIGHUP
         go.touch()
         assert wait_for_result(member)["result"] == "done"
-    log = next(member.directory.rglob("restore.log"))
+    log = find_paths(member.directory, "**/restore.log")[0]
     assert "has not archived" not in log.read_text()
 
 
@@ -119,7 +120,7 @@ def test_a_blocked_terminal_holds_back_no_step(cluster):
         terminal.write(b"\x13")
         go.touch()
         assert wait_for_result(member)["result"] == "done"
-        log = next(member.directory.rglob("restore.log"))
+        log = find_paths(member.directory, "**/restore.log")[0]
         cluster.wait(lambda: "streams from it" in log.read_text(), 120, "the restore has ended")
         terminal.write(b"\x11")
         assert run.wait(120) == 0

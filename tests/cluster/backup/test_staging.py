@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from cluster import SOURCE, give
+from live_files import find_files_with, find_paths
 from old_archive import make_archive_old
 
 pytestmark = pytest.mark.limit(400)
@@ -22,11 +23,10 @@ def archive(member):
     member.cluster.wait(lambda: member.query("SELECT last_archived_wal FROM pg_stat_archiver") >= name, 30, "it is archived")
 
 
-def find_files_with(directory, value):
+def find_files_with_text(directory, value):
     """The catalog of template0 has the word, too, but not behind the length of a short text."""
     assert (directory / "pg_wal").exists()
-    stored = bytes([2 * len(value) + 3]) + value
-    return [path for path in directory.rglob("*") if path.is_file() and stored in path.read_bytes()]
+    return find_files_with(directory, bytes([2 * len(value) + 3]) + value)
 
 
 def write_file(path, content):
@@ -79,13 +79,13 @@ def test_a_copy_of_two_members_is_refreshed_three_times(make_cluster, production
             assert each.query("SELECT max(id) || max(mail) FROM people") == f"{number}nobody"
         member.query("CREATE TABLE of_staging (); SELECT pg_switch_wal()")
     for each in copy.members[:2]:
-        assert not find_files_with(each.directory / "data", b"secret")
+        assert not find_files_with_text(each.directory / "data", b"secret")
     assert "secret" not in member.query("SELECT string_agg(most_common_vals::text, '') FROM pg_stats WHERE attname = 'mail'")
     assert (member.query("SHOW work_mem"), member.query("SHOW max_worker_processes")) == ("7MB", "0")
     assert "deploy" not in first.ttorch("token", "list") and not first.get("/v1/tls")["root"]
     copy.wait(lambda: first.ttorch("check", check=False).returncode == 0, 30, "the copy is healthy")
     assert "No problems" in first.ttorch("doctor") and "Staging copy of the backups shop" in first.ttorch("status")
-    copy.wait(lambda: len(list(copy.directory.glob("m*/**/global"))) == 3,
+    copy.wait(lambda: len(find_paths(copy.directory, "m*/**/global")) == 3,
               30, "besides the two copies, only the data from before the first one is left")
 
     timelines = {path.name[:8] for path in (repository / "archive").rglob("0*") if path.is_file()}
@@ -127,7 +127,7 @@ def test_a_failing_file_admits_no_client(make_cluster, production):
     saved_on_windows = "\ufeffBEGIN;\r\n\\ir more.sql\r\n"  # and without a COMMIT
     stage(member, production, "--replace", "m1", "--to-time", moment, "--sql", write_file(directory / "mask.sql", saved_on_windows))
     assert member.query("SELECT max(id) || max(mail) FROM people") == "1nobody"
-    assert not find_files_with(member.directory / "data", b"secret")
+    assert not find_files_with_text(member.directory / "data", b"secret")
     assert member.query("SELECT subslotname IS NULL AND subconninfo = '' FROM pg_subscription")
     assert member.query("SELECT count(*) FROM pg_user_mapping") == 0
     member.query("DROP SUBSCRIPTION feed")

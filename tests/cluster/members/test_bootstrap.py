@@ -4,6 +4,7 @@ import shutil
 import pytest
 
 import byhand
+from live_files import find_paths
 
 
 @pytest.mark.parametrize("order", [("m1", "m2", "m3"), ("m3", "m1", "m2"), ("m2", "m3", "m1")], ids="-".join)
@@ -136,4 +137,4 @@ def test_two_members_and_a_witness(make_cluster):
     cluster.wait_redundant()
     assert cluster.primary() is new
     cluster.check_ledger(ledger)
-    assert not list(cluster["m3"].directory.rglob("PG_VERSION"))
+    assert not find_paths(cluster["m3"].directory, "**/PG_VERSION")

@@ -10,6 +10,7 @@ import pytest
 import byhand
 import processes
 from cluster import as_user, free_ports, give, postgres_programs
+from live_files import find_files_with
 from steady import Steady
 from test_strangers import command_of, ctl, pid_in
 
@@ -251,8 +252,7 @@ def test_in_and_out(make_cluster, restarted):
         assert member.query("SELECT current_setting('archive_mode') = 'off' OR current_setting('archive_command') <> ''")
         left = ours_in(member)
         assert ["ttorch-guard" in command for command in left] == restarted * [True], left
-        assert not [path for path in member.pgdata.glob("**/*") if path.is_file() and path.suffix != ".log" and
-                    b"ttorch: managed" in path.read_bytes()]
+        assert not find_files_with(member.pgdata, b"ttorch: managed", wanted=lambda path: path.suffix != ".log")
     print(f"longest pause: {steady.stop() * 1000:.0f} ms")
     reader.close()
     for member in (standby, primary):  # they are plain ones now, and start as such

@@ -13,6 +13,7 @@ import pytest
 
 import api
 from cluster import free_ports
+from live_files import find_paths
 from routers import Router
 from test_https import Secured
 
@@ -143,7 +144,7 @@ def test_no_local_user_keeps_root_from_the_socket(make_cluster):
                     pass
             assert connect(member.socket.with_suffix(".root")), "the full backlog keeps root out"
         assert "primary" in member.ttorch("status")
-    guards = [path for path in member.directory.rglob("*guard*") if path.is_socket()]
+    guards = [path for path in find_paths(member.directory, "**/*guard*") if path.is_socket()]
     assert guards and all(stat.S_IMODE(path.stat().st_mode) & 0o077 == 0 for path in guards)
 
 

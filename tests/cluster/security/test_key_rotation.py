@@ -7,6 +7,7 @@ import psycopg2
 import pytest
 
 from key_hosts import KeyHosts, psql_session, session_from_elsewhere, start_rotation
+from live_files import find_files_with
 from test_keys import reload
 
 pytestmark = pytest.mark.limit(300)
@@ -60,9 +61,8 @@ def test_a_removed_host_learns_nothing(hosts):
     new_key = cluster.only_key()
     assert removed.keys() == [old_key] != [new_key]
     for member in primary, other, removed:
-        for file in (member.directory / "ttorch").rglob("*"):
-            if file.is_file() and (member is removed or file.parent.name != "last_good"):
-                assert new_key.encode() not in (content := file.read_bytes()) and bytes.fromhex(new_key) not in content, file
+        for file in find_files_with(member.directory / "ttorch", new_key.encode(), bytes.fromhex(new_key)):
+            assert member is not removed and file.parent.name == "last_good", file
     assert new_key in (primary.directory / "ttorch/last_good/key_file").read_text(encoding="utf-8")
     with pytest.raises(psycopg2.OperationalError, match="password authentication failed"), session_from_elsewhere(primary, old_password):
         pass

@@ -14,6 +14,7 @@ import pytest
 
 import forged
 from cluster import BUILD, SOURCE, as_user, free_ports, give
+from live_files import find_files_with, find_paths
 from router_host import RouterHost
 from routers import Router
 from test_certificates import Certified
@@ -111,7 +112,8 @@ def test_drivers_verify_across_a_failover_a_renewal_and_a_new_ca(make_cluster):
     cluster.primary().query("CREATE ROLE app LOGIN PASSWORD 'word'")
     cluster.primary().query("CREATE DATABASE app OWNER app")
     with Router(cluster) as router, drivers(cluster) as connect:
-        assert "has no CA" in first.ttorch("tls") and not [*cluster.directory.glob("**/*root.crt"), *cluster.directory.glob("**/ca.keys")]
+        assert "has no CA" in first.ttorch("tls")
+        assert not find_paths(cluster.directory, "**/*root.crt") + find_paths(cluster.directory, "**/ca.keys")
         started = [member.postmaster() for member in cluster.members]
         _, _, conninfo, _ = type_chapter(cluster, "Use the cluster's CA")
         assert "SSL" in conninfo
@@ -166,13 +168,9 @@ def test_only_full_members_get_the_key(make_cluster):
     roots, (secret,) = m1.ttorch("dsn", "--root"), keys_of(m1)
     assert shown(observer, roots) and observer.ttorch("dsn", "--root") == roots
     cluster.settle()
-    files = [path for path in cluster.directory.rglob("*") if path.is_file() and not {"bin", "base", "pg_wal"} & set(path.parts)]
-
-    def has_secret(path):
-        with contextlib.suppress(FileNotFoundError):
-            content = path.read_bytes()
-            return secret.encode() in content or base64.b64decode(secret) in content
-    assert set(filter(has_secret, files)) == {member.directory / "ttorch/ca.keys" for member in (m1, m2)}
+    files = find_files_with(cluster.directory, secret.encode(), base64.b64decode(secret),
+                            wanted=lambda path: not {"bin", "base", "pg_wal"} & set(path.parts))
+    assert files == {member.directory / "ttorch/ca.keys" for member in (m1, m2)}
     assert secret not in json.dumps([m1.get(f"/v1/{name}") for name in ("tls", "status", "history", "config")])
 
     def first_answer(member):

@@ -8,6 +8,7 @@ import tempfile
 import pytest
 
 from key_hosts import psql_session
+from live_files import find_files_with
 from test_certificates import Certified
 from test_https import Secured
 from test_keys import key, reload
@@ -37,7 +38,7 @@ def test_a_dropped_key_cuts_off_its_observer(make_cluster):
     cluster.wait(lambda: all(ended in member.log() for member in cluster.voters), PROMISED, "all its links end")
     cluster.primary().ttorch("config", "set", "alerts.key=a-new-secret", "--yes")
     cluster.wait(lambda: not observer.status()["fresh"], 20, "it hears nothing")
-    assert not any(b"a-new-secret" in file.read_bytes() for file in observer.directory.rglob("*") if file.is_file())
+    assert not find_files_with(observer.directory, b"a-new-secret")
     cluster.check_ledger(ledger)
     assert cluster.epoch() == epoch
 

@@ -6,6 +6,8 @@ import subprocess
 
 import pytest
 
+from live_files import find_paths
+
 
 def shown(cluster, name):
     return {member.query(f"SHOW {name}") for member in cluster.data_members}
@@ -33,7 +35,7 @@ def test_every_member_follows(trio, ledger):
 def test_a_disk_without_room(trio):
     """One member cannot write the change, neither ttorchd's file nor PostgreSQL's. It follows once there is room."""
     member = trio.data_members[-1]
-    files = member.directory / "ttorch/cluster.settings", next(member.directory.rglob("ttorch.conf"))
+    files = member.directory / "ttorch/cluster.settings", find_paths(member.directory, "**/ttorch.conf")[0]
     obstacles = [pathlib.Path(f"{file}.ttorch-new") for file in files]  # where the new text is written first
     unneeded = member.directory / "ttorch/replication.password.ttorch-new"  # it has not changed, so it needs no room
     unneeded.mkdir()

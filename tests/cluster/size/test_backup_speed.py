@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from cluster import give
+from live_files import find_paths
 from test_slow_archive import Wrapped
 
 pytestmark = pytest.mark.limit(300)
@@ -31,7 +32,7 @@ def test_a_restore_has_the_commits_of_two_primaries(make_cluster):
     new.query("INSERT INTO orders VALUES ('of the second primary')")
     segment = new.query("SELECT pg_walfile_name(pg_switch_wal())")
     cluster.wait(lambda: list((cluster.directory / "repository").rglob(f"{segment}-*.zst")), 60, "the WAL is archived")
-    assert list(new.directory.rglob("pgbackrest-spool/archive"))
+    assert find_paths(new.directory, "**/pgbackrest-spool/archive")
     dumps = cluster.directory / "dumps"
     dumps.mkdir()
     give(dumps)

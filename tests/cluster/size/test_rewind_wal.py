@@ -5,6 +5,7 @@ import re
 import pytest
 
 from cluster import Cluster
+from live_files import read_files
 from slow import Slow
 from test_repair import checkpoint_across_segments, diverge
 
@@ -44,7 +45,7 @@ def rejoin(cluster, old):
     cluster.wait_redundant(90)
     assert "rewind done" in old.log() and "clone" not in old.log().partition("rewind done")[2]
     assert old.query("SELECT count(*) FROM note") == 1001
-    logged = "".join(path.read_text(encoding="utf-8") for path in new.directory.glob("ttorch/**/*.log"))
+    logged = "".join(content.decode() for _, content in read_files(new.directory, "ttorch/**/*.log"))
     return set(re.findall(r"pg_wal/([0-9A-F]{24})[,}]", logged))
 
 

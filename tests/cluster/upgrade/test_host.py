@@ -3,6 +3,7 @@ import shutil
 import subprocess
 
 from cluster import give
+from live_files import find_paths
 from upgrading import NEW, OLD, make_upgrading, programs  # noqa: F401
 from waiting import RESTARTS
 
@@ -96,10 +97,10 @@ def test_a_host_needs_only_the_new_version_afterwards(make_upgrading):  # noqa: 
 
     cluster.upgrade(NEW, "--in-place")
     cluster.wait_major(NEW)
-    assert list(space.rglob(f"PG_{OLD}_*"))
+    assert find_paths(space, f"**/PG_{OLD}_*")
     cluster.upgrade("finish")
     cluster.wait(lambda: not member.side.exists(), 30, "the side is gone")
-    assert not list(space.rglob(f"PG_{OLD}_*")) and not list(wal.glob("0*"))
+    assert not find_paths(space, f"**/PG_{OLD}_*") and not list(wal.glob("0*"))
     assert wal in (member.pgdata / "pg_wal").resolve().parents
 
     old.unlink()

@@ -6,6 +6,7 @@ import shutil
 import pytest
 
 from gates import gates, make_directory  # noqa: F401
+from live_files import find_paths
 from upgrading import NEW, OLD, make_upgrading  # noqa: F401
 from waiting import REPLAYS
 
@@ -21,7 +22,7 @@ def move_wal(member, disk):
 
 
 def versions_in(place):
-    return sorted(path.name.split("_")[1] for path in place.rglob("PG_*_*"))
+    return sorted(path.name.split("_")[1] for path in find_paths(place, "**/PG_*_*"))
 
 
 @pytest.mark.limit(360)
