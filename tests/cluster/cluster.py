@@ -21,6 +21,7 @@ import yaml
 import api
 import barrier
 import copies
+import lagging
 import processes
 from ledger import DENSE_PAUSE, Ledger, Reader, first_number
 from limit import WaitedTooLong
@@ -277,14 +278,20 @@ class Member:
         connection.autocommit = True
         return connection
 
-    def query(self, sql, *values):
+    def query(self, sql, *values, may_repeat=True):
         """The first column of the first row. Tests ask this in loops, where a TLS handshake would cost the most."""
+        log_size = lagging.measure_log(self)
         connection = self.connect(sslmode="disable")
+        is_standby = connection.get_parameter_status("in_hot_standby") == "on"
         try:
             with connection.cursor() as cursor:
                 cursor.execute(sql, values or None)
                 row = cursor.fetchone() if cursor.description else None
                 return row[0] if row else None
+        except psycopg2.OperationalError:
+            if may_repeat and is_standby and connection.closed and lagging.has_closed_readers(self, log_size):
+                return self.query(sql, *values, may_repeat=False)
+            raise
         finally:
             connection.close()
 
