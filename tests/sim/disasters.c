@@ -84,8 +84,9 @@ void disaster_recover(struct world *world) {
     unsigned survivor = hosts[plan.primary];
     if (!log_go_back(world, survivor))
         return;
-    Command command = {.which_body = Command_recover_tag, .body.recover.takes_site = true};
+    Command command = {.which_body = Command_recover_tag};
     Recover *recover = &command.body.recover;
+    recover->takes_site = world->topology.protocol >= PROTOCOL_OF_GRANTS; /* the survivor may have an older log */
     recover->known_lsn = recovery_known_lsn(&plan);
     for (unsigned i = 0; i < plan.count; i++) {
         const struct core *core = &world->members[hosts[i]].core;

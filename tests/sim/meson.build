@@ -39,6 +39,8 @@ test('switch_after_switch', sim, args: ['--seeds', '1', '--seed', '18355', '--ti
 test('strict_during_a_reclone', sim, args: ['--seeds', '1', '--seed', '147440', '--time'], suite: 'sim')
 # After a revert, the last primary has yet to claim its data directory when the standbys cover the rule.
 test('revert_before_the_claim', sim, args: ['--seeds', '1', '--seed', '8404', '--episode', 'any'], suite: 'sim')
+# A site is recovered from a log that is still at the first protocol.
+test('recovered_at_the_first_protocol', sim, args: ['--seeds', '1', '--seed', '907394670'], suite: 'sim')
 # The copy of the only voter opens while its original is down.
 test('copy_of_the_only_voter', sim, args: ['--seeds', '1', '--seed', '494', '--episode', 'clone'], suite: 'sim')
 # The standby and the witness are reverted, and only the primary that gives up knows how much the standby had.
