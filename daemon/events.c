@@ -759,15 +759,13 @@ static void on_request(void *user, const struct api_request *request, api_answer
         pass_on(user, kinds[request->kind], request, answer, context);
 }
 
-static void ignore_answer(void *context, const struct api_answer *answer) { (void)context, (void)answer; }
-
 void events_archive_has_gap(struct daemon *daemon) {
     auto_free struct api_request *request = memory_zeroed(sizeof *request);
     request->kind = REQUEST_ASK_BACKUP;
     request->run.kind = BACKUP_INCREMENTAL;
     snprintf(request->run.failure, sizeof request->run.failure, "the archive lacks WAL");
     snprintf(request->by, sizeof request->by, "%s", daemon->config->member);
-    on_request(daemon, request, ignore_answer, NULL);
+    on_request(daemon, request, api_ignore_answer, NULL);
 }
 
 void events_report_backup(struct daemon *daemon) {
@@ -777,7 +775,7 @@ void events_report_backup(struct daemon *daemon) {
     request->kind = REQUEST_BACKUP_DONE;
     request->run = daemon->backup.unreported;
     daemon->backup.unreported.failure[0] = '\0';
-    on_request(daemon, request, ignore_answer, NULL);
+    on_request(daemon, request, api_ignore_answer, NULL);
 }
 
 void events_watch_restore(struct daemon *daemon) {
@@ -789,7 +787,7 @@ void events_watch_restore(struct daemon *daemon) {
     request->kind = REQUEST_CANCEL;
     request->number = job->number;
     snprintf(request->run.failure, sizeof request->run.failure, "its process has ended, and has replaced nothing");
-    on_request(daemon, request, ignore_answer, NULL);
+    on_request(daemon, request, api_ignore_answer, NULL);
 }
 
 const struct api_callbacks daemon_api_callbacks = {

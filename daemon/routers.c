@@ -275,8 +275,6 @@ void routers_load_token(struct daemon *daemon) {
     }
 }
 
-static void ignore_answer(void *context, const struct api_answer *answer) { (void)context, (void)answer; }
-
 /* Settings never bring a token back that an operator has removed, or that another token has replaced. */
 static bool note_revocation(struct routers *routers) {
     const ChangeRouter *own = &routers->own.change;
@@ -301,5 +299,5 @@ void routers_record_token(struct daemon *daemon) {
         time_now() < routers->own.again_at || check_request(daemon, &change, NULL) != 0)
         return;
     routers->own.again_at = time_now() + msec(RECORD_AGAIN_MS);
-    propose_change(daemon, &change, STR_FORMAT("the settings of %s", daemon->config->member), ignore_answer, NULL);
+    propose_change(daemon, &change, STR_FORMAT("the settings of %s", daemon->config->member), api_ignore_answer, NULL);
 }

@@ -134,8 +134,6 @@ static void convert(void *user) {
         rehearsal->failure = error;
 }
 
-static bool must_end(void) { return restored_is_interrupted() || *watcher_alarm(); }
-
 static status make_copy(struct rehearsal *rehearsal, uint64_t data_bytes, struct error *error) {
     char needed[TEXT_MAX], left[TEXT_MAX];
     struct restored *copy = &rehearsal->copy;
@@ -161,7 +159,7 @@ static status try_conversion(struct rehearsal *rehearsal, const struct backups *
         return FAILED;
     status result = make_copy(rehearsal, data_bytes, error);
     if (result == OK)
-        result = tether_run(convert, rehearsal, must_end, error);
+        result = tether_run(convert, rehearsal, restored_must_end, error);
     if (watcher_check(NULL) != OK)
         result =
             error_set_hint(error, "Free some space there, or run this on another member.",

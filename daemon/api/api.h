@@ -78,6 +78,7 @@ struct api_answer {
 };
 
 typedef void api_answer_callback(void *context, const struct api_answer *answer);
+static inline void api_ignore_answer(void *context, const struct api_answer *answer) { (void)context, (void)answer; }
 
 struct api_callbacks {
     void (*view)(void *user, struct view *ret_view);

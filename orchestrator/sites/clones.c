@@ -9,16 +9,14 @@
 #define STALLED        msec(300000) /* without progress; a checkpoint at its beginning can take minutes */
 #define LOCAL_PATIENCE msec(30000)  /* for failing clones from our own site */
 
-static const Member *find_self(const struct core *core) { return topology_member(&core->topology, core->self); }
-
 static bool is_behind_link(const struct core *core) {
-    return find_self(core) != NULL && member_is_behind_link(&core->topology, find_self(core));
+    return core_self(core) != NULL && member_is_behind_link(&core->topology, core_self(core));
 }
 
 /* ---- the source ---- */
 
 unsigned clones_rate_site(const struct core *core, const Member *source) {
-    const Member *self = find_self(core);
+    const Member *self = core_self(core);
     if (self == NULL || !topology_has_sites(&core->topology))
         return 2;
     if (!member_is_full(source))
@@ -40,7 +38,7 @@ bool clones_fall_back_to_primary(const struct core *core) {
 static bool has_failed(const struct core *core) { return core->op.failed_kind == OP_CLONE; }
 
 static uint32_t find_awaited(const struct core *core) {
-    const Member *self = find_self(core);
+    const Member *self = core_self(core);
     uint32_t first = 0;
     EACH_MEMBER(member, &core->topology) {
         CloneStage stage = core_observation(core, member->id)->clone_stage;
@@ -58,7 +56,7 @@ static uint32_t find_awaited(const struct core *core) {
 bool clones_wait(struct core *core, uint32_t source) {
     struct site_clone *clone = &core->site_clone;
     const Member *member = topology_member(&core->topology, source);
-    bool crosses_link = member != NULL && is_behind_link(core) && !members_share_site(member, find_self(core));
+    bool crosses_link = member != NULL && is_behind_link(core) && !members_share_site(member, core_self(core));
     bool has_waited = clone->awaited != 0;
     core_since(core, &clone->wanted_since, crosses_link);
     clone->awaited = crosses_link ? find_awaited(core) : 0;
@@ -97,7 +95,7 @@ void clones_facts(struct core *core) {
 
 static CloneStage find_stage(const struct core *core) {
     const struct site_clone *clone = &core->site_clone;
-    if (!is_behind_link(core) || !member_is_full(find_self(core)) || core->handover.stopping)
+    if (!is_behind_link(core) || !member_is_full(core_self(core)) || core->handover.stopping)
         return CLONE_STAGE_NONE;
     if (clone->wanted_since != 0)
         return !has_failed(core) && core->now < clone->wanted_since + BEGINS_BY ? CLONE_STAGE_WANTED : CLONE_STAGE_NONE;

@@ -15,15 +15,13 @@
 #define AWAITED     msec(3000) /* for a member that is about to become the relay */
 #define DIRECT_WAIT msec(5000) /* a switchover waits for the standbys of its target site */
 
-static const Member *find_self(const struct core *core) { return topology_member(&core->topology, core->self); }
-
 static bool may_use_relay(const struct core *core, const Member *member) {
     return member != NULL && member_may_use_relay(&core->topology, &core->history, member);
 }
 
 static bool may_follow(const struct core *core, const Member *relay) {
-    return member_may_relay_to(relay, find_self(core)) ||
-           (planted(LOOP) && member_may_relay_to(find_self(core), relay));
+    return member_may_relay_to(relay, core_self(core)) ||
+           (planted(LOOP) && member_may_relay_to(core_self(core), relay));
 }
 
 static bool is_heard(const struct core *core, uint32_t member) {
@@ -185,7 +183,7 @@ static uint32_t choose_upstream(struct core *core) {
 }
 
 void relay_step(struct core *core) {
-    const Member *self = find_self(core);
+    const Member *self = core_self(core);
     if (!may_use_relay(core, self) || core->topology.sealed || core->facts.server != SERVER_STANDBY) {
         if (core->relay.wanted != 0 || core->relay.lacks_since != 0)
             memset(&core->relay, 0, sizeof core->relay);
@@ -210,7 +208,7 @@ uint32_t relay_wanted_upstream(const struct core *core) {
 /* ---- what others have to know ---- */
 
 void relay_fill_observation(const struct core *core, Observation *own) {
-    const Member *self = find_self(core);
+    const Member *self = core_self(core);
     if (core->facts.server != SERVER_STANDBY)
         return;
     own->relay = relay_followed(core);
@@ -231,7 +229,7 @@ static bool passes_feedback(const struct core *core, const Member *self) {
 }
 
 void relay_fill_slots(const struct core *core, struct slots *slots) {
-    const Member *self = find_self(core), *primary = topology_member(&core->topology, core->topology.primary.member);
+    const Member *self = core_self(core), *primary = topology_member(&core->topology, core->topology.primary.member);
     if (self == NULL || !member_is_behind_link(&core->topology, self))
         return;
     slots->passes_feedback = passes_feedback(core, self);

@@ -707,3 +707,4 @@ const Observation *core_observation(const struct core *core, uint32_t member);
 /* A router follows this member, or another one that is heard. */
 bool core_has_routers(const struct core *core);
 const char *core_member_name(const struct core *core, uint32_t member); /* "?" if there is none */
+static inline const Member *core_self(const struct core *core) { return topology_member(&core->topology, core->self); }

@@ -74,3 +74,4 @@ status restored_run(const struct restored *restored, const char *const argv[], i
 /* From now on ^C does not end the program, but restored_is_interrupted is true after it. restored_make calls this. */
 void restored_catch_interrupts(void);
 bool restored_is_interrupted(void);
+bool restored_must_end(void); /* after ^C, or because the disk is nearly full */

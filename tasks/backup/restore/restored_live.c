@@ -22,8 +22,6 @@
 
 #define CONTROL_BYTES 512 /* PostgreSQL uses no more of the file */
 
-static bool must_end(void) { return restored_is_interrupted() || *watcher_alarm(); }
-
 static status make_directory(const char *path, struct error *error) {
     return mkdir(path, 0700) == 0 || errno == EEXIST ? OK : error_set(error, "%s: %s", path, strerror(errno));
 }
@@ -32,7 +30,7 @@ static status copy_bytes(int from, int to) {
     static char block[1 << 20];
     ssize_t length;
     while ((length = read(from, block, sizeof block)) > 0)
-        if (must_end() || write(to, block, (size_t)length) != length)
+        if (restored_must_end() || write(to, block, (size_t)length) != length)
             return FAILED;
     return length == 0 ? OK : FAILED;
 }

@@ -201,3 +201,4 @@ void restored_catch_interrupts(void) {
 }
 
 bool restored_is_interrupted(void) { return interrupted != 0; }
+bool restored_must_end(void) { return restored_is_interrupted() || *watcher_alarm(); }
