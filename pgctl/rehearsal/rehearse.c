@@ -7,14 +7,14 @@
 #include "base/point.h"
 #include "pgctl/op/op.h"
 #include "pgctl/rehearsal/rehearse_checks.h"
+#include "pgctl/repair/reserve.h"
 #include "pgctl/state/services.h"
 
-#define FIRST_MS   200  /* after a start: from then on there is a way in, whatever happens */
-#define CHANGE_MS  1000 /* by then an editor has written the whole file */
-#define BUSY_MS    100  /* an operation is under way */
-#define AWAITED_MS 7000 /* a rolling restart waits no longer for a round: a file may change all the time */
-#define FULL_ROUNDS_MAX \
-    2 /* rounds for a checkup: the second one tries a list of needs that the first one has fetched */
+#define FIRST_MS        200  /* after a start, or with no kept session: from then on there is a way in */
+#define CHANGE_MS       1000 /* by then an editor has written the whole file */
+#define BUSY_MS         100  /* an operation is under way */
+#define AWAITED_MS      7000 /* a rolling restart waits no longer for a round: a file may change all the time */
+#define FULL_ROUNDS_MAX 2    /* for a checkup: the second round tries the needs that the first has fetched */
 
 static void tick(uv_timer_t *timer);
 
@@ -114,7 +114,7 @@ static void on_changed(uv_async_t *changed) {
     if (rehearsal->check >= 0)
         rehearsal->again = true;
     else
-        begin_in(rehearsal, rehearsal->watches ? CHANGE_MS : FIRST_MS);
+        begin_in(rehearsal, rehearsal->watches && reserve_has(rehearsal->pgctl, RESERVE_SQL) ? CHANGE_MS : FIRST_MS);
 }
 
 void rehearse_all_checks(struct rehearsal *rehearsal) {

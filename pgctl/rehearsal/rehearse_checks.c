@@ -384,6 +384,8 @@ static void on_settings(void *user, const PGresult *result, const struct error *
         take_mistake(rehearsal, result, "hba_mistake", PROBLEM_CRITICAL, "PostgreSQL will not start again");
         if (row_is_null(result, 0, "hba_mistake"))
             fallback_keep_hba(rehearsal->pgctl);
+        if (!session_uses_spare_database(rehearsal->session) && !reserve_has(rehearsal->pgctl, RESERVE_SQL))
+            rehearsal->again |= rehearsal->facts->server == SERVER_STANDBY; /* a failover needs two sessions */
         keep_session(rehearsal, RESERVE_SQL);
     }
     next(rehearsal);

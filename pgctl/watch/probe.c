@@ -469,6 +469,8 @@ static void take(struct pgctl *pgctl, const PGresult *result) {
     struct probe *probe = &pgctl->probe;
     unsigned senders = facts->senders_count;
     bool first = !probe->answered, streaming = facts->streaming;
+    int pid = PQbackendPID(session_connection(probe->session));
+    bool is_new = pid != probe->backend_pid && !session_uses_spare_database(probe->session);
     probe->answered = true;
     probe->is_refused = false;
     probe->denial.count = 0;
@@ -537,9 +539,13 @@ static void take(struct pgctl *pgctl, const PGresult *result) {
         overrides_watch(pgctl);
         pgctl_rehearse_soon(pgctl);
         send_ping(pgctl);
+    } else if (is_new && facts->server == SERVER_STANDBY && !reserve_has(pgctl, RESERVE_TEST_COMMIT)) {
+        slots_look_soon(pgctl); /* the other sessions that a failover needs have ended too */
+        pgctl_rehearse_soon(pgctl);
     } else if (facts->streaming && !streaming) {
         pgctl_rehearse_soon(pgctl); /* only now can it fetch the primary's list of needs */
     }
+    probe->backend_pid = pid;
 }
 
 /* ---- the position of a standby ----
@@ -873,8 +879,10 @@ static void on_prepared(void *user, not_used const PGresult *result, not_used co
 
 void probe_prepare(struct pgctl *pgctl) {
     struct session *session = pgctl->probe.durable;
-    if (pgctl->facts.server == SERVER_STANDBY && !session_is_open(session) && !session_asking(session))
+    if (pgctl->facts.server == SERVER_STANDBY && !session_asking(session) && !session_is_alive(session)) {
+        session_drop(session);
         session_ask(session, "SELECT 1", ANSWER_MAX_MS, on_prepared, pgctl);
+    }
 }
 
 /* ---- the ping ---- */

@@ -63,6 +63,7 @@ struct probe {
     uint64_t load_us;              /* when PostgreSQL last read its files, by the wall clock */
     uint64_t compared_us;          /* `load_us` when the settings in force were last compared with ttorch's */
     unsigned version;              /* of the server that answered last; an update may have replaced its programs */
+    int backend_pid;               /* of the session that answered last */
     bool is_writing;               /* somebody, in a transaction that is under way; or ttorch may at any time */
     uint64_t durable_transactions; /* of a primary: the number of the next transaction, after the last durable write */
     uint64_t durable_writes;       /* that have succeeded; each has taken the number of one transaction */

@@ -508,6 +508,8 @@ static void round_begin(struct pgctl *pgctl) {
     }
     point_reach("slots", "begin");
     watch_slots(pgctl);
+    if (!session_is_alive(keeper->session)) /* it has ended since the last round, which must not fail this one */
+        session_drop(keeper->session);
     session_ask(keeper->session, SLOTS_OF_MEMBERS_SQL, STATEMENT_MS, slots_read, pgctl);
 }
 

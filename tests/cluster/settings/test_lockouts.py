@@ -136,6 +136,36 @@ def test_a_standby_that_cannot_watch_its_server_is_not_promised(trio):
         trio.wait_redundant(60)
 
 
+def lose_all_sessions(cluster, member):
+    """Returns when two rehearsals have left a session each. The usual ones are at least 10 s apart."""
+    before = len(member.points.read_trace())
+    ask_as_rescuer(member, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+                           "WHERE application_name = 'ttorchd' AND backend_type = 'client backend'")
+
+    def has_rehearsed_twice():
+        points = member.points.read_trace()[before:]
+        return "rehearsal: begin" in points and points[points.index("rehearsal: begin"):].count("rehearsal: end") >= 2
+    cluster.wait(has_rehearsed_twice, 8, f"{member} has rehearsed twice")
+
+
+@pytest.mark.limit(300)
+def test_a_standby_replaces_its_kept_sessions_at_once(trio):
+    """They have ended, as when the database postgres is closed for a while. Then the role is locked."""
+    with rescuer(trio) as execute:
+        epoch, old = trio.epoch(), trio.primary()
+        for standby in trio.standbys():
+            trio.wait(lambda each=standby: int(each.query("SELECT count(*) FROM pg_roles WHERE rolname = 'rescuer'")), 20,
+                      f"{standby} knows the rescuer")
+            lose_all_sessions(trio, standby)
+        execute("ALTER ROLE postgres NOLOGIN")
+        trio.wait(lambda: all(logs_in_as_nobody(member) for member in trio.data_members), 20, "every member has replayed that")
+        old.kill_everything()
+        assert trio.wait_new_epoch(epoch, 30) is not old
+        execute("ALTER ROLE postgres LOGIN")
+        old.start()
+        trio.wait_redundant(90)
+
+
 def logs_in_as_nobody(member):
     try:
         member.connect().close()
