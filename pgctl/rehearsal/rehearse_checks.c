@@ -385,7 +385,7 @@ static void on_settings(void *user, const PGresult *result, const struct error *
         if (row_is_null(result, 0, "hba_mistake"))
             fallback_keep_hba(rehearsal->pgctl);
         if (!session_uses_spare_database(rehearsal->session) && !reserve_has(rehearsal->pgctl, RESERVE_SQL))
-            rehearsal->again |= rehearsal->facts->server == SERVER_STANDBY; /* a failover needs two sessions */
+            rehearsal->again |= rehearsal->facts->server == SERVER_STANDBY; /* a failover needs two kept sessions */
         keep_session(rehearsal, RESERVE_SQL);
     }
     next(rehearsal);
