@@ -226,8 +226,6 @@ static const struct option options[] = {
     {"--version", OPTION_FLAG, NULL, "print the version of this program", &given.version},
     {0}};
 
-static void ignore(void *user, const char *line, const char *hint) { (void)user, (void)line, (void)hint; }
-
 /* Workers run in another directory. Links are not resolved, because they can get a new target before a reload. */
 static void make_settings_path_absolute(void) {
     static char whole[PATH_MAX];
@@ -295,7 +293,7 @@ static int run_daemon(void) {
         return fail(&error, EX_CONFIG);
     }
     if (config_load(config, given.config, config_print_complaint, NULL) == OK &&
-        (!former_set_files_aside(config) || config_load(config, given.config, ignore, NULL) == OK))
+        (!former_set_files_aside(config) || config_load(config, given.config, NULL, NULL) == OK))
         return daemon_run(config, false);
     if (!variables_in_container() && last_good_load(config, given.config) == OK)
         return daemon_run(config, true);
@@ -309,7 +307,7 @@ static int enter_container(struct config *config) {
     struct error error;
     if (privilege_leave_root(&error) != OK)
         return fail(&error, EX_CONFIG);
-    bool is_read = config_load_for_client(config, given.config, ignore, NULL) == OK;
+    bool is_read = config_load_for_client(config, given.config, NULL, NULL) == OK;
     if (is_read && volume_take(config, &error) != OK)
         return fail(&error, EX_CONFIG);
     if (config_load(config, given.config, config_print_complaint, NULL) != OK)

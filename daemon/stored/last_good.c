@@ -83,13 +83,11 @@ void last_good_save(const struct config *config) {
 
 /* ---- going on with them ---- */
 
-static void ignore(void *user, const char *line, const char *hint) { (void)user, (void)line, (void)hint; }
-
 static status load_from(struct config *ret_config, const char *state_directory, const char *file) {
     auto_free char *of = file_read(STR_FORMAT("%s/" DIRECTORY "/of", state_directory));
     bool is_for_it = of != NULL && strcmp(of, file) == 0;
     const char *path = STR_FORMAT("%s/" DIRECTORY "/settings.yaml", state_directory);
-    if (!is_for_it || config_load(ret_config, path, ignore, NULL) != OK)
+    if (!is_for_it || config_load(ret_config, path, NULL, NULL) != OK)
         return FAILED;
     STR_SET(ret_config->file, "%s", file);
     return OK;
