@@ -49,9 +49,9 @@ static int compare_times(const void *a, const void *b) {
     return (*(const nsec *)a > *(const nsec *)b) - (*(const nsec *)a < *(const nsec *)b);
 }
 
-static nsec find_median(nsec *times, unsigned count) {
+static nsec find_by_rank(nsec *times, unsigned count, unsigned rank) {
     qsort(times, count, sizeof *times, compare_times);
-    return times[count / 2];
+    return times[rank];
 }
 
 /* As PostgreSQL does, this writes all files first, and then syncs each. It removes what it leaves at its next start. */
@@ -73,15 +73,16 @@ static nsec time_files(const char *directory, size_t bytes, unsigned count) {
     }
     for (unsigned i = 0; i < count; i++)
         (void)unlink(STR_FORMAT("%s/pgsql_tmp.ttorch%u", directory, i));
-    return find_median(times, count);
+    return find_by_rank(times, count, count / 2);
 }
 
-/* The sync of a lone file also commits the file system's journal, which many files share. */
+/* The sync of a lone file also commits the file system's journal, which many files share. The shortest time counts,
+ * because the syncs of arriving WAL often delay two samples, and no WAL arrives during a failover. */
 static nsec time_lone_file(const char *directory) {
     nsec times[LONE_SAMPLES];
     for (unsigned i = 0; i < LONE_SAMPLES; i++)
         times[i] = time_files(directory, PAGE_BYTES, 1);
-    return find_median(times, LONE_SAMPLES);
+    return find_by_rank(times, LONE_SAMPLES, 0);
 }
 
 int promotion_time_run(const char *data_directory) {
