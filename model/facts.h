@@ -174,6 +174,7 @@ struct facts {
     /* what PostgreSQL says, while it answers; position.timeline is that of its last WAL record */
     Position position;               /* standby: end of replay. primary: end of flushed WAL */
     uint32_t response_ms;            /* how long it took to answer last */
+    uint32_t former_response_ms;     /* and the time before */
     uint64_t receive_lsn;            /* standby: end of what the receiver flushed; 0 if none */
     bool rehearsing;                 /* something has changed lately, and the rehearsal after that has not ended */
     uint64_t started_ms;             /* when the postmaster started, by this host's wall clock */

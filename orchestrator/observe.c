@@ -55,10 +55,12 @@ static void observe_voter(struct core *core, Observation *own) {
     silence_tell(core, own);
 }
 
+/* One late answer does not show that a server is slow. */
 static uint32_t response_ms(const struct facts *facts) {
     if (facts->server != SERVER_STANDBY && facts->server != SERVER_PRIMARY)
         return 0;
-    return (facts->response_ms / RESPONSE_STEP_MS + 1) * RESPONSE_STEP_MS;
+    uint32_t faster = facts->response_ms < facts->former_response_ms ? facts->response_ms : facts->former_response_ms;
+    return (faster / RESPONSE_STEP_MS + 1) * RESPONSE_STEP_MS;
 }
 
 /* Facts come more often than results of DETACH, so they tell how much is left. But only a DETACH can say that nothing

@@ -477,7 +477,8 @@ static void take(struct pgctl *pgctl, const PGresult *result) {
     probe->answered_at = time_now();
     probe->unanswered_since = facts->answer_pending = 0;
     probe->inside_asked_at = probe->asking_since;
-    pgctl->facts.response_ms = (uint32_t)msec_between(probe->asking_since, time_now());
+    facts->former_response_ms = facts->response_ms;
+    facts->response_ms = (uint32_t)msec_between(probe->asking_since, time_now());
     facts->receiver = row_bool(result, 0, "receiver");
     probe->replays_the_rest =
         row_bool(result, 0, "recovery") && !facts->receiver && row_number(result, 0, "lsn") != probe->lsn;

@@ -17,7 +17,7 @@ static void test_what_pgctl_sees_is_told(void **state) {
     facts.room = (struct room){.left = 5 << 20};
     facts.hidden = true;
     facts.disk_busy_at = core.now;
-    facts.response_ms = 34;
+    facts.response_ms = facts.former_response_ms = 34;
     standby_streams();
     const Observation *own = tells();
     assert_int_equal(own->data, DATA_COMPLETE);
@@ -33,6 +33,20 @@ static void test_what_pgctl_sees_is_told(void **state) {
     assert_string_equal(own->upstream, "m2_1_3");
     assert_true(own->streaming && own->pending_restart && own->hidden && own->disk_busy && own->standby_signal);
     assert_false(own->cloning || own->must_restart || own->durable);
+}
+
+/* Otherwise `ttorch doctor` advises maintenance for a host that was busy for a moment. */
+static void test_one_late_answer_is_no_slow_server(not_used void **state) {
+    member_starts(2);
+    standby_streams();
+    facts.former_response_ms = 1;
+    facts.response_ms = 165;
+    pgctl_looks();
+    assert_int_equal(tells()->response_ms, 10);
+    facts.former_response_ms = 165;
+    facts.response_ms = 240;
+    pgctl_looks();
+    assert_int_equal(tells()->response_ms, 170);
 }
 
 /* `ttorch restart --pending` restarts a server whose libraries were upgraded, too. */
@@ -289,6 +303,7 @@ static void test_what_it_is_doing(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_pgctl_sees_is_told),
+        cmocka_unit_test(test_one_late_answer_is_no_slow_server),
         cmocka_unit_test(test_upgraded_libraries_wait_for_a_restart),
         cmocka_unit_test(test_commits_that_wait),
         cmocka_unit_test(test_what_is_not_urgent),
