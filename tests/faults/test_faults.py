@@ -122,10 +122,11 @@ def test_postgres_disk_full(hosts):
     old = hosts.primary()
     heal = strike("PostgreSQL's disk full", old)
     try:
+        states = "disk is full", "disk is nearly full"  # before and after it has freed its reserve; a rewind can free more
+        hosts.wait(lambda: (row := hosts.row(old)) and any(state in row["trouble"] for state in states), 20,
+                   f"{old} says that its disk is full")
         new = hosts.wait_new_primary(old, 30)
         hosts.wait_writes(30)
-        states = "disk is full", "disk is nearly full"  # before and after it has freed its reserve
-        hosts.wait(lambda: any(state in hosts.row(old)["trouble"] for state in states), 10, f"{old} says that its disk is full")
     finally:
         heal()
     hosts.wait_redundant(60)
