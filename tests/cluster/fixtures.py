@@ -109,9 +109,10 @@ def make_cluster(clusters, limit):
 
 
 @pytest.fixture
-def trio(make_cluster):
+def trio(make_cluster, request):
     """Three members, fully redundant, for this test alone."""
-    cluster = make_cluster(3).bootstrap()
+    options = request.node.get_closest_marker("trio")
+    cluster = make_cluster(3, **(options.kwargs if options else {})).bootstrap()
     yield cluster
     ended = [member.last_words() for member in cluster.members if member.has_failed()]
     assert not ended, f"ttorchd has ended by itself: {ended}"

@@ -17,6 +17,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", f"limit(seconds): how long the test may take, instead of {LIMIT} s")
     config.addinivalue_line("markers", "release: only a release runs it, or a command that names it")
     config.addinivalue_line("markers", "short_periods: its clusters do their housekeeping ten times as often (lib/base/period.h)")
+    config.addinivalue_line("markers", "trio(**settings): the settings of the fixture of that name")
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that `timeout` leaves no cluster behind
 
 

@@ -190,6 +190,7 @@ def test_damaged_file(trio, ledger, damage, text, goes_on):
 
 @pytest.mark.parametrize("file", ("ttorch.label", "pledge"))
 @pytest.mark.limit(240)
+@pytest.mark.trio(lease="6s")
 def test_damaged_file_of_the_primary(trio, ledger, file):
     """It goes on, as it runs. Once it has fallen it is not promoted before an operator says that it may."""
     old = trio.primary()
@@ -211,6 +212,7 @@ def test_damaged_file_of_the_primary(trio, ledger, file):
     trio.check_ledger(ledger)
 
 
+@pytest.mark.trio(lease="6s")
 def test_damaged_label_of_the_primary(trio, ledger):
     """While it writes, there is no doubt which data directory it has: nothing has to be cloned."""
     primary, epoch = trio.primary(), trio.epoch()

@@ -96,7 +96,7 @@ def test_members(make_cluster):
 @pytest.mark.limit(240)
 def test_from_the_key_to_certificates(make_cluster):
     """While a client writes: new settings on every host, and a reload. Then each daemon connects anew, with what it has now."""
-    cluster = make_cluster(3).bootstrap()
+    cluster = make_cluster(3, lease="6s").bootstrap()
     ledger, epoch, password = cluster.ledger(), cluster.epoch(), cluster.directory / "replication"
     password.write_text(key(cluster, "--password"), encoding="utf-8")
     password.chmod(0o600)

@@ -65,6 +65,7 @@ def test_an_observers_key_makes_no_voter(make_cluster):
 
 
 @pytest.mark.limit(240)
+@pytest.mark.trio(lease="6s")
 def test_the_key_changes(trio, ledger):
     """While a client writes: three steps on all members, each with a restart of one daemon in between, which has to connect
     anew while the others have not all got the new file."""
