@@ -53,6 +53,7 @@ def revert_others(survivor: Any) -> Callable[[], None] | None:
         host.power_on()
     cluster.wait_redundant(PATIENCE)
     if cluster.primary() is not survivor:
+        cluster.wait(lambda: (row := cluster.row(survivor)) and not row["slots_not_ready"], PATIENCE, f"{survivor} has its slots")
         survivor.ttorch("switchover", "--to", survivor.name, "--yes", timeout=PATIENCE)
         cluster.wait_redundant(PATIENCE)
     cluster.wait_writes()
