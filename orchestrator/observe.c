@@ -55,7 +55,7 @@ static void observe_voter(struct core *core, Observation *own) {
     silence_tell(core, own);
 }
 
-/* One late answer does not show that a server is slow. */
+/* Returns the shorter of PostgreSQL's last two response times, so that one late answer raises no warning. */
 static uint32_t response_ms(const struct facts *facts) {
     if (facts->server != SERVER_STANDBY && facts->server != SERVER_PRIMARY)
         return 0;

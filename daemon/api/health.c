@@ -18,7 +18,7 @@ static enum severity severity_of(const struct alert *row) { return row != NULL ?
 
 static json_t *reason_of(const struct alert *row) { return json_text(row != NULL ? condition_reason(row) : ""); }
 
-/* How long the member's PostgreSQL took to answer; -1 if unknown. Other members tell the faster of two, rounded. */
+/* This member reports its last response time, and others the shorter of their last two, rounded up. -1: unknown. */
 static int64_t response_ms(const struct view *view, const Member *member) {
     const Observation *seen = view_observation(view, member->id);
     if (member->id == view->self)

@@ -9,7 +9,7 @@ DELAY_SECONDS = 0.6  # the probe asks every 0.2 s, and calls a server hung after
 
 
 def delay_an_answer(member):
-    """Returns the summary of the health, which is about the answers before this one."""
+    """Stops ttorchd's sessions for a moment. Returns the health summary, which covers only the earlier answers."""
     backends = member.query(SESSIONS)
     processes.send(backends, signal.SIGSTOP)
     try:

@@ -35,7 +35,7 @@ static void test_what_pgctl_sees_is_told(void **state) {
     assert_false(own->cloning || own->must_restart || own->durable);
 }
 
-/* Otherwise `ttorch doctor` advises maintenance for a host that was busy for a moment. */
+/* If a member reported one late answer, `ttorch doctor` would advise maintenance for a host that was briefly busy. */
 static void test_one_late_answer_is_no_slow_server(not_used void **state) {
     member_starts(2);
     standby_streams();
